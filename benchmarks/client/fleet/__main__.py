@@ -7,12 +7,9 @@ overstates the share of slow requests, and peaks vary more than in a large fleet
 
 - Clients start within 12 s and send a request every 2 s on average, with a 3 s timeout. Half are
   puts and half are linearizable gets.
-- A member processes requests sequentially. At normal speed, a request or a quorum check takes
-  0.3 ms and a new connection 0.5 ms, so each member can serve about three times its even share.
-  Forwarded writes cost the leader nothing, which is the worst case for sending writes there.
-- A request that a member serves alone (a health check, Status or the cluster ID check) takes
-  0.1 ms. On a follower of a five-member etcd 3.7 cluster, an empty transaction used about a
-  quarter of the mean CPU time of a put and a linearizable get. Messages on streams are free.
+- Members have the default ``Capacity``: two cores, and the costs that were measured on etcd. The
+  member that receives a write pays for all of it, which is the worst case for sending writes to
+  the leader.
 
 A follower or the leader is killed for 5 s, or a follower is partitioned from its clients for 25 s
 or from its peers for 15 s. ``--fault freeze`` pauses all members for 10 s.
@@ -21,19 +18,22 @@ or from its peers for 15 s. ``--fault freeze`` pauses all members for 10 s.
 from __future__ import annotations
 
 import argparse
+import math
 import os
 from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import asdict
 
+from rich.console import Console
 from rich.progress import Progress
 
-from benchmarks.client.fleet import timelines, watchers
-from benchmarks.client.fleet.run import FAULTS, FULL_SIZE, OPTIONAL_FAULTS, Fleet, simulate
+from benchmarks.client.fleet import freezes, timelines, watchers
+from benchmarks.client.fleet.run import FAULTS, FULL_SIZE, OPTIONAL_FAULTS, Fleet, Outcome, simulate
 from benchmarks.client.fleet.tables import callers_table, members_table, overview, title
 from benchmarks.support import pages, report
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.client.balancing import BUILT_IN
+from etcd_pinwheel.server_stub.faults import Fault
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
@@ -51,15 +51,17 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         "--policy",
         nargs="+",
         choices=list(BUILT_IN),
-        default=list(BUILT_IN),
         help="balancers to simulate",
     )
     parser.add_argument(
         "--fault", nargs="+", choices=[*FAULTS, *OPTIONAL_FAULTS], help="faults to simulate"
     )
     parser.add_argument(
-        "--connect-timeout", type=float, default=Fleet.connect_timeout, help="the clients' setting"
+        "--freezes",
+        action="store_true",
+        help=f"simulate only the freeze, with {freezes.SEEDS} seeds and also with twice the load",
     )
+    parser.add_argument("--connect-timeout", type=float, help="the clients' setting")
     parser.add_argument("--seed", type=int, default=Fleet.seed, help="random seed")
     parser.add_argument(
         "--jobs", type=int, default=os.cpu_count(), help="simulations to run in parallel"
@@ -70,7 +72,36 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     options = parser.parse_args(argv)
     if options.clients < 1 or options.members < 3:
         parser.error("--clients must be at least 1, and --members at least 3")
+    if options.slowness is not None and not 0 < options.slowness < math.inf:
+        parser.error(f"--slowness must be positive; got {options.slowness}")
+    if options.freezes and options.fault:
+        parser.error("--freezes cannot be combined with --fault")
+    options.policy = options.policy or list(freezes.POLICIES if options.freezes else BUILT_IN)
     return options
+
+
+def simulate_all(
+    runs: Sequence[tuple[str, str, Fault, Fleet]], jobs: int, console: Console
+) -> list[Outcome]:
+    """Return the outcome of each run, in order."""
+    with Progress(console=console, transient=True) as progress, ProcessPoolExecutor(jobs) as pool:
+        futures = [pool.submit(simulate, *run) for run in runs]
+        for _ in progress.track(as_completed(futures), len(futures), description="simulating"):
+            pass
+    return [each.result() for each in futures]
+
+
+def compare_freezes(options: argparse.Namespace, fleet: Fleet, console: Console) -> None:
+    runs = [
+        (policy, freezes.FAULT_NAME, freezes.FAULT, each)
+        for each in freezes.frozen_fleets(fleet)
+        for policy in options.policy
+    ]
+    table = freezes.freezes_table(simulate_all(runs, options.jobs, console))
+    report.show(console, [table])
+    console.print(f"results: {report.save_tables('fleet-freezes', hardware.machine(), [table])}")
+    if options.write_docs:
+        console.print(f"page: {pages.write_blocks('fleet', {'fleet-freezes': table.markdown()})}")
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -84,6 +115,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         connect_timeout=options.connect_timeout,
         seed=options.seed,
     )
+    if options.freezes:
+        compare_freezes(options, fleet, console)
+        return 0
     runs = [
         (policy, name, (FAULTS | OPTIONAL_FAULTS)[name], fleet)
         for name in options.fault or FAULTS
@@ -93,15 +127,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     if "health_aware" in options.policy and not options.fault:
         fleets = watchers.watching_fleets(fleet)
         runs += [("health_aware", watchers.FAULT_NAME, watchers.FAULT, each) for each in fleets]
-    with (
-        Progress(console=console, transient=True) as progress,
-        ProcessPoolExecutor(options.jobs) as pool,
-    ):
-        futures = [pool.submit(simulate, *run) for run in runs]
-        for _ in progress.track(as_completed(futures), len(futures), description="simulating"):
-            pass
-    outcomes = [each.result() for each in futures[:compared]]
-    watching = [each.result() for each in futures[compared:]]
+    simulated = simulate_all(runs, options.jobs, console)
+    outcomes, watching = simulated[:compared], simulated[compared:]
     checks = [watchers.watchers_table(watching)] if watching else []
     report.show(console, [callers_table(outcomes), members_table(outcomes), *checks])
     results = {title(each): asdict(each) for each in outcomes}

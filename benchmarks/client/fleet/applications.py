@@ -8,11 +8,12 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from benchmarks.client.fleet.members import KEY
 from etcd_pinwheel import AsyncClient, Call, CallError, Interceptor
 from etcd_pinwheel.loadgen.stats import SLOW_SECONDS
+from etcd_pinwheel.protos import rpcs
 
 TIMEOUT_SECONDS: Final = 3.0
+KEY: Final = b"fleet"
 
 
 class Traffic(Interceptor):
@@ -26,6 +27,8 @@ class Traffic(Interceptor):
         """The requests that failed in each second."""
         self.picks = defaultdict[str, Counter[int]](Counter)
         """The attempts in each second, by endpoint."""
+        self.reads: Counter[str] = Counter()
+        """The attempts of all gets, by endpoint."""
         self.retries: Counter[int] = Counter()
         """The attempts after a request's first, including hedges."""
         self.clock = clock
@@ -33,6 +36,7 @@ class Traffic(Interceptor):
     def before(self, call: Call) -> None:
         if not call.is_internal:
             self.picks[call.endpoint or ""][int(self.clock())] += 1
+            self.reads[call.endpoint or ""] += call.rpc is rpcs.KV_RANGE
             self.retries[int(self.clock())] += call.attempt > 1
 
     async def send(self, etcd: AsyncClient, random: Random, calls_per_second: float) -> None:

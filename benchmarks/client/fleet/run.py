@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import dataclass, field, replace
+from itertools import accumulate, pairwise
+from typing import Final, NamedTuple
 
 from benchmarks.client.fleet.applications import TIMEOUT_SECONDS, Traffic
-from benchmarks.client.fleet.members import Server, limited_capacity
 from etcd_pinwheel import AsyncClient, Config, testing
 from etcd_pinwheel.benchmarks.failover.injector import select_members
+from etcd_pinwheel.client.channel.checks.health import HEALTH_CHECK
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.server_stub.faults import ALL, LEADER, Fault, Kind
 from etcd_pinwheel.server_stub.simulation.cluster import SimulatedCluster
@@ -25,6 +26,8 @@ EVEN_WITHIN: Final = 0.2
 """The load is even when all followers are within this share of their mean."""
 WINDOW_SECONDS: Final = 5
 """Loads are means over this time, because a small fleet's rate varies a lot between seconds."""
+RECOVERED_SHARE: Final = 0.01
+"""The share of a second's requests that may fail in a fleet that has recovered."""
 FAULTS: Final = {
     "restart": Fault(Kind.KILL, at=20, duration=5),
     "partition from clients": Fault(Kind.BLACK_HOLE, at=20, duration=25),
@@ -48,14 +51,22 @@ class Fleet:
     """All clients start within this time."""
     seconds_after: float = 25.0
     """Simulated time after the fault ends."""
-    connect_timeout: float = Config.connect_timeout
+    connect_timeout: float | None = None
+    """The clients' setting, or None for their default."""
     seed: int = 1
     watches: bool = False
     """Whether each client holds an idle watch, with ``stream_check_interval=1``."""
+    capacity: testing.Capacity = field(default_factory=testing.Capacity)
+    """The CPU of a member at normal speed."""
 
     def extrapolated(self, count: float) -> str:
         """Format a count for the fleet that would keep members of normal speed equally busy."""
         return f"{count * self.slowness:,.0f}"
+
+    @property
+    def max_picks(self) -> float:
+        """The requests per second that one member can serve."""
+        return self.capacity.cores / (self.capacity.request_seconds * self.slowness)
 
     @property
     def even_picks(self) -> float:
@@ -69,8 +80,22 @@ def simulate(policy: str, name: str, fault: Fault, fleet: Fleet) -> Outcome:
     with ExitStack() as stack:
         stack.callback(logging.disable, logging.root.manager.disable)
         logging.disable()
-        stack.enter_context(limited_capacity(run.servers))
-        return testing.simulate(run.measure, seed=fleet.seed, size=fleet.members)
+        capacity = replace(fleet.capacity, slowdown=fleet.slowness)
+        return testing.simulate(run.measure, seed=fleet.seed, size=fleet.members, capacity=capacity)
+
+
+class Totals(NamedTuple):
+    """The work that a member has received so far."""
+
+    dials: int
+    probes: int
+    checks: int
+    """The reads beyond the applications' own. It is too low while any of those are in flight."""
+
+
+def _increases(totals: Iterable[int]) -> list[int]:
+    """Return the amount by which each total exceeds all earlier ones."""
+    return [new - old for old, new in pairwise(accumulate(totals, max, initial=0))]
 
 
 class Run:
@@ -82,8 +107,6 @@ class Run:
         self._began = 0.0
         self._traffic = Traffic(self._now)
         self._clients: list[AsyncClient] = []
-        names = (f"m{number + 1}" for number in range(fleet.members))
-        self.servers = {name: Server(self._now, fleet.slowness) for name in names}
 
     def _now(self) -> float:
         return asyncio.get_running_loop().time() - self._began
@@ -91,30 +114,39 @@ class Run:
     async def measure(self, cluster: SimulatedCluster) -> Outcome:
         fleet, traffic = self._fleet, self._traffic
         leader = await cluster.wait_for_leader()
-        faulted = select_members(self._fault, list(self.servers), leader.name)
         urls = {member.name: member.client_url for member in cluster}
+        faulted = select_members(self._fault, list(urls), leader.name)
         self._began = asyncio.get_running_loop().time()
         hosts = [cluster.add_host(f"client{number}") for number in range(fleet.clients)]
         tasks = [host.create_task(self._application(cluster)) for host in hosts]
         tasks.append(asyncio.create_task(self._inject(SimulatedFaults(cluster), faulted)))
         seconds = range(int(self._repaired_at + fleet.seconds_after))
         held = {name: Counter[int]() for name in urls}
+        totals = defaultdict[str, list[Totals]](list)
         watching: list[int] = []
         for second in seconds:
             await asyncio.sleep(second + 0.999 - self._now())
             endpoints = [client.endpoints for client in self._clients]
             for name, url in urls.items():
                 held[name][second] = sum(e[url].state is ConnectivityState.READY for e in endpoints)
+            for member in cluster:
+                totals[member.name].append(self._totals(member))
             watching.append(sum(each[urls[faulted[0]]].streams > 0 for each in endpoints))
         leader = await cluster.wait_for_leader()
         for task in tasks:
             if not task.cancel():
                 task.result()
         await asyncio.wait(tasks)
+        timeline = cluster.timeline
+        elections = [event.seconds for event in timeline if event.name == "elected"]
+        elected_at = elections[-1] - timeline.seconds + self._now()
         order = sorted(urls, key=lambda name: (name != faulted[0], name == leader.name))
 
         def by_second(counters: Iterable[Counter[int]]) -> list[list[int]]:
             return [[each[second] for second in seconds] for each in counters]
+
+        def increases(column: str) -> list[list[int]]:
+            return [_increases(getattr(each, column) for each in totals[name]) for name in order]
 
         retries, failures = by_second([traffic.retries, traffic.failed])
         return Outcome(
@@ -124,16 +156,22 @@ class Run:
             injected_at=self._fault.at,
             repaired_at=self._repaired_at,
             picks=by_second(traffic.picks[urls[name]] for name in order),
-            dials=by_second(self.servers[name].dials for name in order),
+            dials=increases("dials"),
             held=by_second(held[name] for name in order),
-            probes=by_second(self.servers[name].probes for name in order),
-            checks=by_second(self.servers[name].checks for name in order),
+            probes=increases("probes"),
+            checks=increases("checks"),
             retries=retries,
             failures=failures,
             watching=watching,
             calls=traffic.calls,
             slow=traffic.slow,
+            elected_at=elected_at,
         )
+
+    def _totals(self, member: testing.SimulatedMember) -> Totals:
+        received = member.received()
+        checks = received.rpcs["Range"] - self._traffic.reads[member.client_url]
+        return Totals(received.connections, received.rpcs[HEALTH_CHECK.name], checks)
 
     async def _application(self, cluster: SimulatedCluster) -> None:
         fleet = self._fleet
@@ -142,9 +180,10 @@ class Run:
             balancer=self._policy,
             balancer_options={"stream_check_interval": 1} if fleet.watches else {},
             timeout=TIMEOUT_SECONDS,
-            connect_timeout=fleet.connect_timeout,
             interceptors=[self._traffic],
         )
+        if fleet.connect_timeout is not None:
+            config = replace(config, connect_timeout=fleet.connect_timeout)
         async with AsyncClient(cluster.endpoints, config=config) as etcd:
             self._clients.append(etcd)
             if fleet.watches:
@@ -184,6 +223,8 @@ class Outcome:
     """The clients that have their watch on the faulted member."""
     calls: int
     slow: int
+    elected_at: float
+    """The time of the last election, which is negative if it preceded the run."""
 
     @property
     def failed(self) -> int:
@@ -210,6 +251,11 @@ class Outcome:
         return max(max(dials[int(self.injected_at) :]) for dials in self.dials[1:])
 
     @property
+    def dials_per_client(self) -> float:
+        """The connections that each client has opened since the fault."""
+        return sum(sum(dials[int(self.injected_at) :]) for dials in self.dials) / self.fleet.clients
+
+    @property
     def peak_retries(self) -> int:
         return max(self.retries)
 
@@ -230,8 +276,16 @@ class Outcome:
         return during.index(0) + 1 if 0 in during else None
 
     @property
+    def seconds_until_recovered(self) -> int | None:
+        """The whole seconds from the repair until failures stay rare, or None if they do not."""
+        limit = RECOVERED_SHARE * self.fleet.even_picks * self.fleet.members
+        after = self.failures[int(self.repaired_at) :]
+        seconds = max((n + 1 for n, failed in enumerate(after) if failed > limit), default=0)
+        return seconds if seconds <= max(len(after) - WINDOW_SECONDS, 0) else None
+
+    @property
     def seconds_until_even(self) -> float | None:
-        """The seconds from recovery until the load is even, or None if not within the run."""
+        """The seconds from the repair until the load is even, or None if not within the run."""
         for seconds, (*followers, _) in enumerate(self._loads(self.repaired_at)):
             even = sum(followers) / len(followers)
             if even and all(abs(each - even) <= EVEN_WITHIN * even for each in followers):

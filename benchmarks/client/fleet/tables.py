@@ -3,16 +3,35 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
-from benchmarks.client.fleet.run import EVEN_WITHIN, WINDOW_SECONDS, Outcome
+from benchmarks.client.fleet.run import EVEN_WITHIN, RECOVERED_SHARE, WINDOW_SECONDS, Outcome
 from etcd_pinwheel.benchmarks.reporting.tables import Table
+
+RECOVERY_NOTE: Final = (
+    f"Recovery lasts from the end of the fault until at most {RECOVERED_SHARE:.0%} of the requests "
+    "fail in every second."
+)
+
+
+def seconds_or_never(seconds: float | None) -> str:
+    return "never" if seconds is None else f"{seconds:g} s"
 
 
 def callers_table(outcomes: Sequence[Outcome]) -> Table:
     """Tabulate failed, slow and retried requests over the whole run."""
     return Table(
         "Requests",
-        ("Fault", "Balancer", "Requests", "Failed", "Slow", "Retries", "Peak retries/s"),
+        (
+            "Fault",
+            "Balancer",
+            "Requests",
+            "Failed",
+            "Slow",
+            "Retries",
+            "Peak retries/s",
+            "Recovery",
+        ),
         [
             (
                 each.fault.capitalize(),
@@ -22,10 +41,11 @@ def callers_table(outcomes: Sequence[Outcome]) -> Table:
                 f"{each.slow / each.calls:.2%}",
                 f"{sum(each.retries):,}",
                 f"{each.peak_retries:,}",
+                seconds_or_never(each.seconds_until_recovered),
             )
             for each in outcomes
         ],
-        "A slow request succeeded after more than 250 ms.",
+        f"A slow request succeeded after more than 250 ms. {RECOVERY_NOTE}",
     )
 
 
@@ -50,7 +70,7 @@ def members_table(outcomes: Sequence[Outcome]) -> Table:
                 f"{each.peak_load:.0%}",
                 f"{each.peak_dials_after_recovery:,} / {each.peak_dials_elsewhere:,}",
                 f"{each.peak_probes_after_recovery:,}",
-                "never" if each.seconds_until_even is None else f"{each.seconds_until_even:g} s",
+                seconds_or_never(each.seconds_until_even),
             )
             for each in outcomes
         ],

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from benchmarks.client.fleet.members import SERVICE_SECONDS
 from benchmarks.client.fleet.run import FAULTS, Fleet, Outcome
+from benchmarks.client.fleet.tables import seconds_or_never
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 FAULT_NAME: Final = "partition from peers"
@@ -16,7 +16,7 @@ FAULT: Final = replace(FAULTS[FAULT_NAME], at=60)
 
 
 def watching_fleets(fleet: Fleet) -> list[Fleet]:
-    """Return three fleets: watches only, watches with requests, and an overloaded cluster."""
+    """Return three fleets: watches only, watches with requests, and twice as many watches."""
     busy = replace(fleet, watches=True, seconds_after=1.0)
     idle = replace(busy, calls_per_second=0.0)
     return [idle, busy, replace(idle, slowness=2 * fleet.slowness)]
@@ -27,14 +27,14 @@ def watchers_table(outcomes: Sequence[Outcome]) -> Table:
     rows = []
     for each in outcomes:
         fleet, moved, checks = each.fleet, each.seconds_until_moved, each.rate_before(each.checks)
-        capacity = fleet.members / (SERVICE_SECONDS * fleet.slowness)
+        capacity = fleet.members * fleet.max_picks
         rows.append(
             (
                 fleet.extrapolated(fleet.clients),
                 fleet.extrapolated(fleet.clients * fleet.calls_per_second),
                 fleet.extrapolated(checks),
                 f"{checks / capacity:.0%}",
-                "never" if moved is None else f"{moved} s",
+                seconds_or_never(moved),
             )
         )
     header = ("Clients", "Requests/s", "Checks/s", "Share of capacity", "All moved within")

@@ -1,16 +1,19 @@
 """The simulated fleet: it is deterministic, and shows the known weaknesses of each policy."""
 
+import re
 from dataclasses import replace
 from functools import cache
 
 import pytest
 
 from benchmarks.client.fleet import __main__ as command
-from benchmarks.client.fleet import timelines
-from benchmarks.client.fleet.members import Server
+from benchmarks.client.fleet import freezes, timelines
+from benchmarks.client.fleet.costs import WORK
 from benchmarks.client.fleet.run import FAULTS, Fleet, simulate
 from benchmarks.client.fleet.tables import callers_table, members_table, overview
+from benchmarks.support import pages
 from etcd_pinwheel.client.balancing import BUILT_IN
+from etcd_pinwheel.testing import Capacity
 
 pytestmark = pytest.mark.usefixtures("default_transport")
 
@@ -24,20 +27,34 @@ def run(policy, fault, fleet=SMALL):
 outcome = cache(run)
 
 
-@pytest.mark.parametrize("slowness", [1, 10])
-def test_a_member_serves_one_request_at_a_time(slowness):
-    now = 5.0
-    server = Server(lambda: now, slowness)
-    waits = [server.enqueue(0.01) for _ in range(3)]
-    assert waits == pytest.approx([0.01 * slowness * n for n in (1, 2, 3)])
-    now = 6.0
-    assert server.enqueue(0.01) == pytest.approx(0.01 * slowness)
-
-
 def test_requests_beyond_the_capacity_fail():
-    overloaded = run("round_robin", "restart", replace(SMALL, slowness=2000, seconds_after=10))
+    overloaded = run("round_robin", "restart", replace(SMALL, slowness=7000, seconds_after=10))
     assert overloaded.failed > 0.3 * overloaded.calls
+    assert overloaded.seconds_until_recovered is None
     assert outcome("round_robin", "restart").failed == 0
+
+
+@pytest.mark.parametrize(
+    ("failures", "seconds"), [([], 0), ([2] * 15, 0), ([90, 0, 3], 3), ([0] * 10 + [3], None)]
+)
+def test_recovery_lasts_until_at_most_one_percent_of_the_requests_fail(failures, seconds):
+    found = replace(outcome("round_robin", "restart"), fleet=Fleet())  # 250 requests per second
+    failures = [99] * int(found.repaired_at) + failures + [0] * (15 - len(failures))
+    assert replace(found, failures=failures).seconds_until_recovered == seconds
+
+
+def test_the_freezes_table_has_the_recovery_time_of_each_seed():
+    found = outcome("round_robin", "restart")
+    table = freezes.freezes_table([replace(found, fleet=f) for f in freezes.frozen_fleets(Fleet())])
+    times = "0 s, 0 s, 0 s, 0 s, 0 s"
+    assert [(row[0], row[-1]) for row in table.rows] == [("10,000", times), ("20,000", times)]
+
+
+def test_the_default_costs_are_the_measured_ones():
+    page = (pages.PAGES / "fleet.md").read_text("utf-8")
+    for name, work in WORK.items():
+        milliseconds = float(re.search(rf"\| {work} \| (\S+)", page)[1])
+        assert getattr(Capacity, name) == pytest.approx(milliseconds / 1000, rel=0.05), name
 
 
 def test_a_run_depends_only_on_its_seed():

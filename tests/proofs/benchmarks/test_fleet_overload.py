@@ -3,14 +3,22 @@
 Slower members stand in for the size of the fleet: the clients times the slowness.
 """
 
+from functools import partial
+
 import pytest
 
 from benchmarks.client.fleet import watchers
-from benchmarks.client.fleet.members import SERVICE_SECONDS
 from benchmarks.client.fleet.run import FAULTS, Fleet, simulate
 from etcd_pinwheel.server_stub.faults import ALL, Fault, Kind
+from etcd_pinwheel.testing import Capacity
 
 pytestmark = [pytest.mark.usefixtures("default_transport"), pytest.mark.timeout(900)]
+
+SMALL_MEMBER = Capacity(
+    cores=1, request_seconds=0.0003, local_request_seconds=0.0001, handshake_seconds=0.0005
+)
+"""It serves 3,300 requests per second, so the requests of 10,000 clients keep five 30% busy."""
+busy_fleet = partial(Fleet, capacity=SMALL_MEMBER)
 
 
 def run(name, fleet, policy="health_aware"):
@@ -23,7 +31,7 @@ def failures_after(found, seconds):
 
 @pytest.mark.parametrize("fault", ["restart", "partition from peers"])
 def test_a_recovered_member_gets_few_probes_and_its_share_of_requests(fault):
-    found = run(fault, Fleet(seed=7))
+    found = run(fault, busy_fleet(seed=7))
     assert found.rate_before(found.probes) < 0.2 * found.fleet.clients
     assert found.peak_probes_after_recovery < 0.5 * found.fleet.clients
     assert found.seconds_until_even is not None
@@ -43,7 +51,7 @@ def test_a_simultaneous_start_and_a_restart_cause_no_lasting_overload():
     late_failures = calls = 0
     for seed in (7, 8, 9):
         # The run outlasts the first routine probes of the connections that were postponed
-        fleet = Fleet(clients=500, slowness=40, connect_timeout=20, seed=seed, seconds_after=35)
+        fleet = busy_fleet(500, slowness=40, connect_timeout=20, seed=seed, seconds_after=35)
         found = run("restart", fleet)
         assert found.failed < 0.03 * found.calls, seed
         assert found.held[0][-1] == fleet.clients, seed
@@ -61,7 +69,7 @@ def test_a_simultaneous_start_and_a_restart_cause_no_lasting_overload():
 )
 def test_a_busy_fleet_recovers_from_a_stall_of_all_members(stall_seconds, options):
     """The longer stall ends every connection, and needs the setting that the manual recommends."""
-    fleet = Fleet(400, seed=7, start_seconds=30, seconds_after=45, **options)
+    fleet = busy_fleet(400, seed=7, start_seconds=30, seconds_after=45, **options)
     found = simulate("health_aware", "stall", Fault(Kind.PAUSE, ALL, 40, stall_seconds), fleet)
     assert failures_after(found, 40) < 0.001 * found.calls
 
@@ -69,22 +77,22 @@ def test_a_busy_fleet_recovers_from_a_stall_of_all_members(stall_seconds, option
 @pytest.mark.parametrize("seed", [8, 10])
 def test_few_requests_fail_although_the_writes_exceed_the_leaders_capacity(seed):
     """Each client must see a slow write before it uses the followers, so the queue overshoots."""
-    fleet = Fleet(400, slowness=50, seed=seed, start_seconds=30, seconds_after=30)
+    fleet = busy_fleet(400, slowness=50, seed=seed, start_seconds=30, seconds_after=30)
     found = simulate("health_aware", "none", Fault(Kind.DELAY, at=20, latency=0), fleet)
     assert found.failed < 0.03 * found.calls
 
 
 def test_held_writes_do_not_overload_the_new_leader():
-    fleet = Fleet(seed=7)
+    fleet = busy_fleet(seed=7)
     found = run("leader restart", fleet)
-    assert max(found.picks[-1]) < 1 / (SERVICE_SECONDS * fleet.slowness)
+    assert max(found.picks[-1]) < fleet.max_picks
     assert found.failed < 0.05 * run("leader restart", fleet, "round_robin").failed
 
 
 def test_stream_checks_stay_within_their_rate_and_back_off_under_overload():
-    idle, _, slow = watchers.watching_fleets(Fleet(clients=200, slowness=50, seed=7))
+    idle, _, slow = watchers.watching_fleets(busy_fleet(clients=200, slowness=50, seed=7))
     found = [simulate("health_aware", "", watchers.FAULT, each) for each in (idle, slow)]
     usual, overloaded = (each.rate_before(each.checks) for each in found)
     assert 0.5 * idle.clients < usual <= idle.clients
-    assert overloaded < slow.members / (SERVICE_SECONDS * slow.slowness)
+    assert overloaded < slow.members * slow.max_picks
     assert [row[-1] != "never" for row in watchers.watchers_table(found).rows] == [True, True]
