@@ -72,7 +72,7 @@ class Fault:
     duration: float | None = None
     """None: until the end of the timeline, unless the fault is an operation."""
     latency: float = 0.0
-    """The time that is added to each peer message or fsync."""
+    """The time that is added to each peer message or fsync, or each pause of a stall."""
 
     def __str__(self) -> str:
         return f"{self.kind}-{self.target}"

@@ -25,6 +25,7 @@ from .results import Injection
 from .testbed import POLL_SECONDS, Testbed
 
 STALL_SECONDS: Final = 0.15
+"""The length of each pause, unless the fault has a latency."""
 STALL_EVERY_SECONDS: Final = 1.0
 BETWEEN_MEMBERS_SECONDS: Final = 0.7
 REJOIN_SECONDS: Final = 15.0
@@ -150,11 +151,16 @@ class Injector:
             case Kind.MOVE_LEADER | Kind.ROLLING_DEFRAG:
                 injection.error = await self._administer(fault.kind, member)
             case Kind.STALL:
-                while self.now < ends_at and not self.load_finished.is_set():
-                    await self._hold(member, Fault(Kind.PAUSE), self.now + STALL_SECONDS)
-                    await self._wait(STALL_EVERY_SECONDS - STALL_SECONDS)
+                await self._stall(member, fault.latency or STALL_SECONDS, injection.began, ends_at)
             case _:
                 await self._hold(member, fault, ends_at)
+
+    async def _stall(self, member: str, seconds: float, due: float, until: float) -> None:
+        """Pause on a fixed schedule. Members that drifted apart would never have a quorum."""
+        while due < until and not self.load_finished.is_set():
+            await self._hold(member, Fault(Kind.PAUSE), due + seconds)
+            due += STALL_EVERY_SECONDS
+            await self._wait(due - self.now)
 
     async def _hold(self, member: str, fault: Fault, until: float) -> None:
         with suppress(LocalMemberError):  # a stopping member was killed after the grace period

@@ -81,6 +81,8 @@ def format_scenario(scenario: Scenario) -> str:
             sections.append(f"[{name}]\n{_format_keys(shown)}")
     for fault in scenario.faults:
         shown = {key: getattr(fault, key) for key in fault_rules(fault.kind)}
+        if not fault.latency:
+            shown.pop("latency", None)
         sections.append(f"[[fault]]\n{_format_keys(shown)}")
     return "\n".join(sections)
 

@@ -127,6 +127,8 @@ def fault_rules(kind: Kind) -> dict[str, Rule]:
         rules["duration"] = _seconds(0.01, MAX_SECONDS)
     if kind.has_latency:
         rules["latency"] = _seconds(0.001, 10)
+    elif kind is Kind.STALL:
+        rules["latency"] = _seconds(0.001, 0.95)
     return rules
 
 

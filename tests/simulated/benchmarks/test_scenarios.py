@@ -108,6 +108,13 @@ def test_a_degraded_member_is_slow_until_the_fault_ends(kind):
     assert 2 <= min(slow) < 4 <= max(slow) < 5.5
 
 
+def test_a_stall_of_all_members_pauses_them_together_for_its_latency():
+    outcome = run(Fault(Kind.STALL, "all", duration=4, latency=0.9))
+    assert not any(call.error for call in outcome.calls())
+    assert not any(serving(outcome, second + 0.01, second + 0.89) for second in range(2, 6))
+    assert all(serving(outcome, second + 0.9, second + 1) for second in range(2, 6))
+
+
 def test_a_transfer_that_another_fault_prevents_is_reported():
     outcome = run(Fault(Kind.KILL, "all", 1), Fault(Kind.MOVE_LEADER))
     assert outcome.injections[1].error
