@@ -27,11 +27,13 @@ class OpenLoop:
         first_seconds: float = 0.0,
         kind: str = "",
         failures: type[Exception] = Exception,
+        selects: Callable[[int], bool] = lambda _: True,
     ) -> None:
         """``call`` gets the number of the call, and returns the member that responded, or "".
 
         The first call is due after ``first_seconds``. Errors that are ``failures`` are counted;
-        any other ends the loop.
+        any other ends the loop. Loops that share a schedule each make the calls whose number
+        ``selects`` accepts.
         """
         self.calls: list[Call] = []
         """Those that have ended."""
@@ -44,6 +46,7 @@ class OpenLoop:
         self._first_seconds = first_seconds
         self._kind = kind
         self._failures = failures
+        self._selects = selects
         self._began = 0.0
 
     async def run(self, began: float, seconds: float, stopped: asyncio.Event) -> None:
@@ -56,7 +59,9 @@ class OpenLoop:
         # fire early by up to that much.
         self._began = began - environment.monotonic() + _precise_clock()
         async with asyncio.TaskGroup() as calls:
-            for number in range(max(1, round(seconds / self._every_seconds))):
+            for number in filter(
+                self._selects, range(max(1, round(seconds / self._every_seconds)))
+            ):
                 due = self._first_seconds + number * self._every_seconds
                 await asyncio.sleep(due - self._now)
                 while (early := due - self._now) > 0:  # noqa: ASYNC110

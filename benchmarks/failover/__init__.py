@@ -8,7 +8,7 @@ The main modules, from the highest layer to the lowest:
     live, simulated             the two testbeds: processes in real time, and hosts in virtual time
     measurement                 the steps of a run on either testbed
     injector                    the timeline of faults, whose kinds are in server_stub/faults.py
-    worker                      one client under load
+    worker, fleet_worker        one client under load, or many
     measures, audit, validity   the evaluation of a worker's recording
     scenario_file, schema       scenarios as TOML, and their valid values
     scenario, faults            scenarios as data, and the built-in ones

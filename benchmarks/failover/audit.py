@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import dataclass
 from itertools import pairwise
 
-from .recording import PUT, Recording
+from .recording import PUT, Recording, sender
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,11 +57,20 @@ def audit_events(recording: Recording) -> EventAudit:
     if events is None:
         return EventAudit()
     delivered = Counter((event.number, event.revision) for event in events)
+    revisions = defaultdict[int, list[int]](list)  # each client watches its own puts
+    for event in events:
+        revisions[sender(PUT, event.number, recording.clients)].append(event.revision)
+
+    def is_overdue(number: int) -> bool:
+        # A fleet closes without catching up, so only an event that was skipped is lost.
+        seen = revisions[sender(PUT, number, recording.clients)]
+        return not recording.fleet or recording.stored[number].revision < max(seen, default=0)
+
     return EventAudit(
         seen=len(events),
-        lost=len(recording.stored.keys() - {event.number for event in events}),
+        lost=sum(map(is_overdue, recording.stored.keys() - {event.number for event in events})),
         twice=sum(count - 1 for count in delivered.values()),
-        reordered=sum(later.revision < earlier.revision for earlier, later in pairwise(events)),
+        reordered=sum(new < old for seen in revisions.values() for old, new in pairwise(seen)),
     )
 
 

@@ -15,12 +15,14 @@ from rich.console import Console
 
 from ...escaping import escape_message
 from ...server_stub.faults import Kind
+from ...server_stub.simulation.capacity import Capacity
 from ..reporting import hardware
-from . import claim_tables, observations
+from . import claim_tables, fleet_measures, observations
 from .chart import CHART_FILE, draw_chart
 from .clients import ClientSpec
 from .comparison import comparison_table, label, measured
 from .export import RESULTS_FILE, describe_machine, prepare_output, save_results
+from .fleet_charts import FLEET_CHART_FILE, draw_fleet_chart, terminal_chart
 from .focus import focus_tables
 from .plan import Plan
 from .progress import Progress, rough_time
@@ -121,7 +123,12 @@ class Benchmark:
         )
         if not plan.is_simulated and any(len(plan.groups(each)) > 1 for each in plan.faults):
             self._print("Where policies could change each other's results, they run in turn.")
-        if plan.is_simulated and any(scenario.cluster.tls for scenario in plan.faults):
+        if plan.is_simulated and plan.faults[0].is_fleet:
+            self._print(
+                f"Each member has {Capacity.cores} simulated cores, and etcd's CPU costs for "
+                "requests, logins and handshakes."
+            )
+        elif plan.is_simulated and any(scenario.cluster.tls for scenario in plan.faults):
             self._print("TLS cannot be simulated, so the connections are in plaintext.")
         if plan.is_simulated and any(
             s.has(Kind.RESTART, Kind.ROLLING_RESTART) for s in plan.faults
@@ -183,6 +190,11 @@ class Benchmark:
                     self._print(line, indent="    ")
         for table in focus_tables(plan, self.results):
             self._console.print("", table)
+        for fault, by_client in with_requests:
+            if fault.is_fleet:
+                self._print(f"\n{fleet_measures.METHOD}", style="dim")
+                self._console.print()
+                self._console.print(terminal_chart(by_client, self._console))
         runs = [run for run in self.results.outcomes if run.fault in {f.name for f in plan.faults}]
         for operation in observations.skipped_operations(runs):
             self._print(f"\nWarning: {operation}", indent="  ")
@@ -206,13 +218,22 @@ class Benchmark:
         for problem in problems:
             self._print(f"Error: {problem}", indent="  ", style="red")
         if {run.reason for run in missing} & {reason for _, reason in self.results.invalid}:
-            overloaded = [run for run, _ in self.results.invalid]
-            rate = sustainable_rate(overloaded, self.plan.faults[0].workload.rate)
-            self._print(
-                f"The usual cause is an overloaded machine. Try --rate {rate} or --simulate, close "
-                "other programs, or run fewer policies with --balancer."
-            )
+            self._print(self._overload_advice())
         return bool(problems)
+
+    def _overload_advice(self) -> str:
+        scenario = self.plan.faults[0]
+        if scenario.is_fleet:
+            return (
+                f"This machine cannot run {scenario.workload.clients:,} clients next to the "
+                "members. Lower workload.clients or --rate, close other programs, or try "
+                "--simulate."
+            )
+        rate = sustainable_rate([run for run, _ in self.results.invalid], scenario.workload.rate)
+        return (
+            f"The usual cause is an overloaded machine. Try --rate {rate} or --simulate, close "
+            "other programs, or run fewer policies with --balancer."
+        )
 
     def _show_claims(self, found: list[Finding]) -> None:
         self._console.print("", claim_tables.summary_table(found).rich())
@@ -233,6 +254,8 @@ class Benchmark:
             paths["Scenario"] = save_schedule(plan, plan.faults[0], self.output)
         if chart := draw_chart(plan, results, self.output / CHART_FILE):
             paths["Chart"] = chart
+        if chart := draw_fleet_chart(plan, results, self.output / FLEET_CHART_FILE):
+            paths["Fleet chart"] = chart
         if plan.checks_claims and results.outcomes:
             paths["Details"] = self.output / DETAILS_FILE
             details = claim_tables.details(plan, results, found)

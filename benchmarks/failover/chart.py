@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from textwrap import fill
@@ -48,11 +49,17 @@ def draw_chart(plan: Plan, results: Results, path: Path) -> Path | None:
     scenarios = [each for each in plan.faults if each.has_requests and each.name in attempted]
     if not scenarios:
         return None
-    # Titles are the user's text. The browser draws them, so matplotlib's font does not matter.
-    with matplotlib.rc_context({"text.parse_math": False}), warnings.catch_warnings():
-        warnings.filterwarnings("ignore", "Glyph .* missing|Matplotlib currently does not support")
+    with any_text():
         figure = _draw_figure(replace(plan, faults=scenarios), results)
         return plots.save(figure, path)
+
+
+@contextmanager
+def any_text() -> Iterator[None]:
+    """Accept the user's titles. The browser draws them, so matplotlib's font does not matter."""
+    with matplotlib.rc_context({"text.parse_math": False}), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "Glyph .* missing|Matplotlib currently does not support")
+        yield
 
 
 def _draw_figure(plan: Plan, results: Results) -> Figure:
@@ -86,20 +93,24 @@ def _draw_figure(plan: Plan, results: Results) -> Figure:
             _draw_panel(row[column], plan, results.of(*key), missing[key])
             row[column].tick_params(labelleft=not column)
     plots.name_rows(panels, ["\n".join(label_lines(client)) for client in plan.clients])
-    mode = f" (simulated, seed {plan.seed})" if plan.is_simulated else ""
-    subtitle = fill(_describe_source(plan, outcomes), int(width / SUBTITLE_CHARACTER_WIDTH))
-    room = "\n" * len(subtitle.splitlines())
-    title = figure.suptitle(f"Share of requests by outcome{mode}{room}", x=0.01, ha="left")
-    figure.add_artist(Annotation(subtitle, (0, 0.1), xycoords=title, color=plots.PALE))
+    add_title(figure, "Share of requests by outcome", plan, _describe_source(plan, outcomes))
     legend = _legend(plan, outcomes)
     columns = len(legend) if len(legend) < 6 else 4
     figure.legend(handles=legend, loc="outside lower center", ncols=columns, handlelength=1.6)
     return figure
 
 
+def add_title(figure: Figure, text: str, plan: Plan, subtitle: str) -> None:
+    mode = f" (simulated, seed {plan.seed})" if plan.is_simulated else ""
+    subtitle = fill(subtitle, int(round(figure.bbox.width) / SUBTITLE_CHARACTER_WIDTH))
+    room = "\n" * len(subtitle.splitlines())
+    title = figure.suptitle(f"{text}{mode}{room}", x=0.01, ha="left")
+    figure.add_artist(Annotation(subtitle, (0, 0.1), xycoords=title, color=plots.PALE))
+
+
 def _describe_source(plan: Plan, outcomes: Sequence[Outcome]) -> str:
     runs = 1 + max((outcome.repeat for outcome in outcomes), default=0)
-    rate = f"{plan.faults[0].workload.rate:g} requests per second"
+    rate = plan.faults[0].workload.describe_rate()
     shown = "the worst" if plan.has_thresholds else "medians"
     repeats = f"; labels are {shown} of {runs} runs" if runs > 1 else ""
     if plan.is_external:
@@ -120,7 +131,7 @@ def _legend(plan: Plan, outcomes: Sequence[Outcome]) -> list[Artist]:
         legend.append(Line2D([], [], color=plots.INK, linestyle=":", label="Fault ends"))
     if any(run.leader_changes for run in outcomes):
         legend.append(Line2D([], [], label="New leader", **LEADER_MARK))
-    if any(run.recording.lease.lost_at is not None for run in outcomes):
+    if any(run.recording.lost_leases for run in outcomes):
         legend.append(Line2D([], [], label="Lease lost", **LEASE_MARK))
     if any(client.is_configured for client in plan.clients):
         legend.append(Line2D([], [], linestyle="", label="* Your policy"))
@@ -193,7 +204,7 @@ def _draw_panel(panel: Axes, plan: Plan, outcomes: Sequence[Outcome], missing: i
     if first.recovered_at < first.seconds:
         panel.vlines(first.recovered_at, 0, 100, color=plots.INK, linestyles=":", linewidth=1)
     elected = [at for run in outcomes for at in run.leader_changes]
-    lost = [at for run in outcomes if (at := run.recording.lease.lost_at) is not None]
+    lost = [at for run in outcomes for at in run.recording.lost_leases]
     for times, mark in ((elected, LEADER_MARK), (lost, LEASE_MARK)):
         for at in times:  # the last requests outlast the load
             panel.plot(min(at, seconds), 109, clip_on=False, **mark)

@@ -50,6 +50,10 @@ class ClientSpec:
         return float(self.settings.get("timeout", Config.timeout))
 
     @property
+    def uses_grpcio(self) -> bool:
+        return self.settings.get("transport") == "grpcio" or bool(self.settings.get("grpc_options"))
+
+    @property
     def pins(self) -> bool:
         return self.settings.get("balancer") in ("pinned_multi", "pinned_single")
 

@@ -6,6 +6,7 @@ import json
 import tempfile
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
+from math import inf
 from pathlib import Path
 from typing import Any, Final
 
@@ -78,7 +79,7 @@ def as_json(
                 "policy": client.name,
                 "measure": measure.name,
                 "unit": measure.unit,
-                "values": measure.values(outcomes),
+                "values": [_finite(value) for value in measure.values(outcomes)],
             }
             for fault, by_client in measured(plan, results)
             for client, outcomes in by_client.items()
@@ -99,10 +100,18 @@ def as_json(
             {"reason": reason, **_outcome(run, is_audited=not plan.is_external)}
             for run, reason in results.invalid
         ],
-        "thresholds": [asdict(check) for check in threshold_checks(plan, results)],
+        "thresholds": [
+            asdict(check) | {"observed": _finite(check.observed)}
+            for check in threshold_checks(plan, results)
+        ],
         "call_columns": CALL_COLUMNS,
         "runs": [_outcome(run, is_audited=not plan.is_external) for run in results.outcomes],
     }
+
+
+def _finite(value: float) -> float | None:
+    """Turn "never" into null, because JSON has no infinity."""
+    return None if value == inf else value
 
 
 def _finding(finding: Finding) -> dict[str, Any]:
@@ -169,7 +178,14 @@ def _outcome(outcome: Outcome, *, is_audited: bool) -> dict[str, Any]:
             for call in recording.calls
         ],
         "watched": [round(event.at, 3) for event in recording.watched or ()],
+        **_fleet(outcome),
     }
+
+
+def _fleet(outcome: Outcome) -> dict[str, Any]:
+    if (fleet := outcome.recording.fleet) is None:
+        return {}
+    return {"fleet": asdict(fleet) | {"served": [asdict(each) for each in outcome.served]}}
 
 
 def _operation(outcome: Outcome, kind: str) -> dict[str, Any]:

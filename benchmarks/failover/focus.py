@@ -3,23 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from textwrap import fill
 from typing import Final
 
 from rich.table import Table
 from rich.text import Text
 
-from . import faults, measures
+from . import faults, fleet_measures, measures
 from .comparison import cell, label, measured, new_table
 from .measures import Measure
 from .plan import Plan
 from .results import Results
 from .scenario import Scenario
 
+FLEET_COLUMN: Final = 11
+"""The width of a heading, so that a fleet's five leave room for the policy's name."""
 _BY_KIND: Final = (measures.FAILED_PUT_RATE, measures.FAILED_GET_RATE)
 
 
 def focus_measures(scenario: Scenario) -> tuple[Measure, ...]:
     workload = scenario.workload
+    if scenario.is_fleet:
+        return fleet_measures.MEASURES
     if workload.watch_only:
         return (measures.WORST_EVENT_DELAY,)
     if workload.compare_members:
@@ -36,7 +41,8 @@ def focus_tables(plan: Plan, results: Results) -> Iterator[Table]:
             table = new_table(plan)
             table.add_column(fault.title, overflow="fold")
             for measure in chosen:
-                table.add_column(measure.name.capitalize(), justify="right")
+                heading = fill(measure.heading, FLEET_COLUMN) if fault.is_fleet else measure.heading
+                table.add_column(heading, justify="right")
             for client, outcomes in by_client.items():
                 cells = (cell(plan, measure, outcomes) for measure in chosen)
                 table.add_row(Text(label(client)), *cells)

@@ -20,6 +20,8 @@ from typing import Any
 READY, BEGIN, DONE, STOP, AUDIT = "ready", "begin", "done", "stop", "audit"
 TRACEBACK_FILE = "traceback"
 """The file, next to the job's, in which a worker that fails saves its traceback."""
+JOIN_SECONDS = 0.025
+"""The shortest interval between the starts of a fleet's clients."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +59,15 @@ class Job:
     require_leader: bool = False
     lease_ttl: int = 0
     """The TTL in seconds of a lease that it keeps alive, if any."""
+    clients: int = 1
+    """The clients that share the requests. Each has its own connections, watch and lease."""
+    worker: int = 0
+    workers: int = 1
+    """The number of workers that the clients are divided among."""
+
+    @property
+    def own_clients(self) -> range:
+        return range(self.worker, self.clients, self.workers)
 
     def save(self, path: Path) -> None:
         path.write_text(json.dumps(asdict(self), default=str))

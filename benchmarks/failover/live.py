@@ -1,13 +1,16 @@
-"""The testbed for real time. Each member and each client is a process."""
+"""The testbed for real time. Members and workers are processes."""
 
 from __future__ import annotations
 
 import asyncio
+import os
 import re
+import shutil
 import ssl
 import sys
 import tempfile
 import time
+from collections import defaultdict
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, closing
@@ -24,19 +27,25 @@ from ...server_stub.local.loop_thread import LoopThread
 from ...server_stub.local.member_faults import LocalFaults
 from . import slow_disk_server
 from .clients import ClientSpec
+from .fleet_processes import FleetProcesses
 from .job import Job
 from .measurement import Measurement
 from .results import Results
 from .scenario import Scenario, Via
-from .testbed import HEALTHY_SECONDS, PASSWORD, POLL_SECONDS, ROOT, Slow, Testbed
+from .testbed import HEALTHY_SECONDS, PASSWORD, POLL_SECONDS, ROOT, Slow, Testbed, Worker
 from .validity import without_invalid
 from .worker_process import WorkerProcess
 
 T = TypeVar("T")
 
 METRICS_SECONDS: Final = 2.0
+MEMBER_NICENESS: Final = 15
+"""For the members that serve a fleet. Real clients do not wait for etcd's threads to get a CPU."""
 _MAX_THREADS: Final = 64
 _IS_LEADER: Final = re.compile(rb"^etcd_server_is_leader 1", re.MULTILINE)
+_STARTED: Final = re.compile(
+    rb'^grpc_server_started_total\{[^}]*grpc_method="(\w+)"[^}]*\} (\S+)', re.MULTILINE
+)
 
 
 def run_live(
@@ -62,6 +71,8 @@ class LiveTestbed(Testbed):
         self._directory = Path(stack.enter_context(directory))
         self._cluster = cluster = self._start_cluster(scenario, binary)
         self._members = {member.name: member for member in cluster}
+        self._started = defaultdict[str, dict[int, tuple[int, int]]](dict)
+        """The RPCs and logins of each member, by process ID."""
         ids = {member.name: member.status(HEALTHY_SECONDS).member_id for member in cluster}
         # The certificate does not list the DNS name.
         tls = (
@@ -95,12 +106,14 @@ class LiveTestbed(Testbed):
             environment={"PYTHONSAFEPATH": "1"},  # no imports from the working directory
         )
         self._stack.callback(cluster.close)
-        if scenario.has(Kind.SLOW_DISK):
-            for member in cluster:
-                assert isinstance(member, LocalMember)
+        for member in cluster:
+            assert isinstance(member, LocalMember)
+            if scenario.has(Kind.SLOW_DISK):
                 self._slow_disk(member, 0.0)
                 path = str(self._directory / member.name)
                 member.command = [sys.executable, "-m", slow_disk_server.__name__, path]
+            if scenario.is_fleet and os.name == "posix" and (nice := shutil.which("nice")):
+                member.command = [nice, "-n", str(MEMBER_NICENESS), *member.command]
         cluster.start().log_in(ROOT, PASSWORD)
         if scenario.cluster.learner:
             cluster.add_learner()
@@ -112,7 +125,12 @@ class LiveTestbed(Testbed):
     async def call(self, function: Callable[[], Slow[T]]) -> T:
         return cast("T", await asyncio.wrap_future(self._threads.submit(function)))
 
-    def start_worker(self, client: ClientSpec, job: Job) -> WorkerProcess:
+    def start_worker(self, client: ClientSpec, job: Job) -> Worker:
+        if job.clients > 1 and not client.command:
+            return FleetProcesses(client, job, self._start_process)
+        return self._start_process(client, job)
+
+    def _start_process(self, client: ClientSpec, job: Job) -> WorkerProcess:
         directory = Path(tempfile.mkdtemp(dir=self._directory))
         return self._stack.enter_context(closing(WorkerProcess(client, job, directory)))
 
@@ -127,18 +145,33 @@ class LiveTestbed(Testbed):
 
     def _is_leader(self, member: str, timeout_seconds: float = METRICS_SECONDS) -> bool:
         """Read a member's role from its metrics. A status request could need a quorum to log in."""
+        return _IS_LEADER.search(self._metrics(member, timeout_seconds)) is not None
+
+    def _metrics(self, member: str, timeout_seconds: float) -> bytes:
+        """Return a member's metrics, or nothing if it does not respond."""
         url = f"{self._members[member].client_url}/metrics"
         try:
             with self._http.open(url, timeout=timeout_seconds) as response:
-                return _IS_LEADER.search(response.read()) is not None
+                return bytes(response.read())
         except (OSError, HTTPException):
-            return False
+            return b""
+
+    async def started_rpcs(self, member: str) -> tuple[int, int]:
+        process, by_process = self._members[member], self._started[member]
+        assert isinstance(process, LocalMember)
+        pid = process.pid
+        # A short timeout would add connections for a member that is already overloaded.
+        page = await self.call(partial(self._metrics, member, HEALTHY_SECONDS))
+        counts = {method: int(float(count)) for method, count in _STARTED.findall(page)}
+        if counts and pid == process.pid:
+            by_process[pid] = sum(counts.values()), counts.get(b"Authenticate", 0)
+        return sum(n for n, _ in by_process.values()), sum(n for _, n in by_process.values())
 
     def is_ready(self, member: str) -> bool:
         return self._members[member].is_alive and self._members[member].is_ready_in(0)
 
-    async def wait_until_healthy(self) -> str:
-        deadline = time.monotonic() + HEALTHY_SECONDS
+    async def wait_until_healthy(self, seconds: float = HEALTHY_SECONDS) -> str:
+        deadline = time.monotonic() + seconds
         while time.monotonic() < deadline:
             for member in self._cluster:
                 if not member.is_alive:
@@ -150,7 +183,7 @@ class LiveTestbed(Testbed):
                     if votes.count(member_id) == len(self.members):
                         return name
             await asyncio.sleep(2 * POLL_SECONDS)
-        raise TimeoutError(f"the cluster was not healthy after {HEALTHY_SECONDS:g} s")
+        raise TimeoutError(f"the cluster was not healthy after {seconds:g} s")
 
     def delay_clients(self, member: str, seconds: float) -> None:
         self._proxies[member].delay(seconds)

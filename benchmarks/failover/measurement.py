@@ -19,15 +19,21 @@ from .clients import ROUND_ROBIN, ClientSpec
 from .injector import Injector, select_members
 from .job import Job
 from .recording import Recording, stored_keys
-from .results import Missing, Outcome, Results
-from .scenario import BASELINE_SECONDS, MAX_ROLLING_STEP_SECONDS, RECOVERY_SECONDS, Via
-from .testbed import DNS_NAME, KEY_PREFIX, Testbed, Worker
+from .results import Missing, Outcome, Results, Served
+from .scenario import BASELINE_SECONDS, MAX_ROLLING_STEP_SECONDS, Via
+from .testbed import DNS_NAME, HEALTHY_SECONDS, KEY_PREFIX, Testbed, Worker
 from .validity import Leadership, starvation
 from .worker_process import WorkerFailed
 
 WRITER_PREFIX: Final = f"{KEY_PREFIX}writer/"
 START_DELAY_SECONDS: Final = 0.3
 """From BEGIN to the first request, so that all workers start together."""
+COUNT_SECONDS: Final = 1.0
+"""The interval at which the members of a fleet's cluster report their RPCs."""
+COUNT_AHEAD_SECONDS: Final = 0.1
+"""One report is due this long before the first fault, which may silence the member."""
+BACKLOG_SECONDS: Final = 120.0
+"""The time limit for the work that a fleet leaves behind, such as abandoned logins."""
 _ADDRESS: Final = re.compile(r"(?:\d+\.){3}\d+:\d+")
 
 
@@ -50,6 +56,7 @@ class Measurement:
         """The first one is the first to fail. Clients that use a single member start on it."""
         self._seconds = self._scenario.load_seconds(MAX_ROLLING_STEP_SECONDS)
         """The duration of the load. It is an upper bound until rolling operations have ended."""
+        self._served: list[Served] = []
         self._names = {testbed.load_balancer: "load balancer", "": ""}
         for name, member_id in testbed.ids.items():
             self._names |= {testbed.endpoint(name): name, f"{member_id:x}": name}
@@ -65,7 +72,8 @@ class Measurement:
         if not self._scenario.has_requests:
             writers.append(testbed.start_worker(ROUND_ROBIN, self._writer_job()))
         injector = await self._inject_under_load([*workers, *writers])
-        await testbed.wait_until_healthy()
+        is_fleet = self._scenario.is_fleet
+        await testbed.wait_until_healthy(BACKLOG_SECONDS if is_fleet else HEALTHY_SECONDS)
         for worker in (*workers, *writers):
             worker.audit()
         writer = await testbed.call(writers[0].recording) if writers else None
@@ -89,7 +97,7 @@ class Measurement:
             first = self._members[-1]
         self._members.sort(key=lambda name: name != first)
         if testbed.load_balancer:  # otherwise, chance would decide which clients meet the fault
-            testbed.set_backends([first])
+            testbed.set_backends(self._members if scenario.is_fleet else [first])
 
     async def _inject_under_load(self, workers: Sequence[Worker]) -> Injector:
         testbed, scenario = self._testbed, self._scenario
@@ -104,11 +112,16 @@ class Measurement:
         injector = Injector(testbed, self.leadership.expected, began)
         async with asyncio.TaskGroup() as tasks:
             faults = [(each, tasks.create_task(injector.inject(each))) for each in scenario.faults]
-            tasks.create_task(injector.follow_leader())
+            counting = []
+            if scenario.is_fleet:
+                counting = [tasks.create_task(self._count(n, injector)) for n in self._members]
+            else:
+                tasks.create_task(injector.follow_leader())
             rolling = [task for fault, task in faults if fault.kind.is_rolling]
             if rolling and scenario.workload.duration is None:
                 await asyncio.wait(rolling)
-                await asyncio.sleep(max(RECOVERY_SECONDS, scenario.load_seconds(0) - injector.now))
+                left = scenario.load_seconds(0) - injector.now
+                await asyncio.sleep(max(scenario.recovery_seconds, left))
                 self._seconds = min(self._seconds, injector.now)
                 for worker in workers:
                     worker.stop()
@@ -117,7 +130,24 @@ class Measurement:
             self.leadership.at_end = await injector.find_leader()
             self.leadership.ended = injector.now
             injector.load_finished.set()
+            for task in counting:
+                task.cancel()
         return injector
+
+    async def _count(self, member: str, injector: Injector) -> None:
+        """Record the RPCs that a member starts, until canceled."""
+        first_fault = min((fault.at for fault in self._scenario.faults), default=0.0)
+        rpcs, logins = await self._testbed.started_rpcs(member)
+        await asyncio.sleep(-injector.now)
+        while True:
+            await asyncio.sleep((first_fault - COUNT_AHEAD_SECONDS - injector.now) % COUNT_SECONDS)
+            asked = injector.now
+            new_rpcs, new_logins = await self._testbed.started_rpcs(member)
+            # A member that was paused has done the work only now.
+            at = asked if injector.now - asked < COUNT_SECONDS else injector.now
+            self._served.append(Served(at, new_rpcs - rpcs, new_logins - logins))
+            rpcs, logins = new_rpcs, new_logins
+            await asyncio.sleep(COUNT_AHEAD_SECONDS)  # a timer may have fired early
 
     async def _outcome(
         self, worker: Worker, injector: Injector, writer: Recording | None
@@ -152,6 +182,7 @@ class Measurement:
             watched_puts=writer.calls if writer else (),
             injections=injections,
             leader_changes=injector.leader_changes,
+            served=self._served,
         )
 
     def _member_name(self, alias: str) -> str:
@@ -171,6 +202,7 @@ class Measurement:
             settings=client.settings,
             access=self._testbed.access,
             import_path=sys.path,
+            clients=self._scenario.workload.clients,
         )
 
     def _job(self, client: ClientSpec, number: int, clients: int) -> Job:
@@ -180,7 +212,7 @@ class Measurement:
             job = replace(job, endpoints=[f"{DNS_NAME}:2379"], dns_name=DNS_NAME)
         elif self._testbed.load_balancer:
             job = replace(job, endpoints=[self._testbed.load_balancer])
-        elif client.pins or scenario.tests_streams:
+        elif (client.pins or scenario.tests_streams) and not scenario.is_fleet:
             job = replace(job, pin=job.members[0])
         if scenario.has_requests:
             share = 0.5 if workload.compare_members else 1.0  # the reference client sends the rest
@@ -192,7 +224,7 @@ class Measurement:
                 compares_members=workload.compare_members,
                 phase=number / clients if workload.compare_members else 0.0,
             )
-        if not scenario.has_streams or client.command:
+        if not scenario.has_streams or (client.command and not scenario.is_fleet):
             return job
         return replace(
             job,

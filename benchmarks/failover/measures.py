@@ -43,7 +43,14 @@ def _seconds(value: float) -> str:
     return "never" if value == inf else f"{value:.1f} s"
 
 
-_FORMATS: Final = {"%": percent, "ms": duration, "s": _seconds, "x": "{:.2f}".format, "": _number}
+_FORMATS: Final = {
+    "%": percent,
+    "ms": duration,
+    "s": _seconds,
+    "x": "{:.2f}".format,
+    "": _number,
+    "per client": "{:.2f}".format,
+}
 
 
 @dataclass(frozen=True)
@@ -53,6 +60,10 @@ class Measure:
     name: str
     unit: str
     of: Callable[[Outcome], float | None]
+
+    @property
+    def heading(self) -> str:
+        return self.name[0].upper() + self.name[1:]
 
     def values(self, outcomes: Iterable[Outcome]) -> list[float]:
         return [value for value in map(self.of, outcomes) if value is not None]
@@ -278,6 +289,8 @@ def _worst_event_delay(outcome: Outcome) -> float | None:
     """Return the longest time from a put's acknowledgment to its event, in seconds."""
     arrivals = {event.number: event.at for event in outcome.recording.watched or ()}
     watched = outcome.watched_puts or outcome.calls(PUT)
+    if outcome.recording.fleet and outcome.recording.watched is not None:  # it does not catch up
+        arrivals = {put.number: outcome.seconds for put in watched} | arrivals
     puts = (put for put in watched if not put.error and put.number in arrivals)
     delays = [max(arrivals[put.number] - put.ended, 0.0) for put in puts]
     if outcome.calls(PUT):  # without a successful put, a stuck watch would go unnoticed
@@ -290,8 +303,8 @@ def _wrong_events(outcome: Outcome) -> float | None:
 
 
 def _leases_lost(outcome: Outcome) -> float | None:
-    lease = outcome.recording.lease
-    return float(lease.lost_at is not None) if lease.ttl else None
+    recording = outcome.recording
+    return float(len(recording.lost_leases)) if recording.lease.ttl else None
 
 
 # The comparison table. Latency includes failed requests: otherwise a policy would look faster the

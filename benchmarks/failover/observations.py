@@ -30,8 +30,10 @@ def method(plan: Plan) -> str:
         max(len(scenario.faults) for scenario in plan.faults),
         "from the start of the first fault to the end of the last",
     )
+    if plan.faults[0].is_fleet and plan.faults[0].faults:
+        period = "from the first fault until the load ends"
     notes = [
-        f"Measured {period}, at {workloads[0].rate:g} requests per second "
+        f"Measured {period}, at {workloads[0].describe_rate()} "
         f"with a {timeout:g} s timeout. Latency includes failed requests. An outage is a "
         f"period without a successful put, or without a successful get. Slow means {SLOW}."
     ]
@@ -84,7 +86,10 @@ def requests(outcomes: Sequence[Outcome]) -> str:
 def streams(outcomes: Sequence[Outcome]) -> list[str]:
     """List the failures of one client's lease and watch."""
     parts = []
-    if lost := sum(run.recording.lease.lost_at is not None for run in outcomes):
+    lost = sum(len(run.recording.lost_leases) for run in outcomes)
+    if lost and outcomes[0].recording.fleet:
+        parts.append(f"{lost:,} lease{'s' * (lost > 1)} lost")
+    elif lost:
         parts.append("lease lost" + (f" in {lost} of {len(outcomes)} runs" * (len(outcomes) > 1)))
     errors = dict.fromkeys(run.recording.watch_error for run in outcomes)
     return parts + [f"watch ended: {error}" for error in errors if error]

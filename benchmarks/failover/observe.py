@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import socket
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import Any
+from unittest import mock
 
 import structlog
 
@@ -89,6 +91,30 @@ def client_event(at: float, name: str, fields: Mapping[str, object]) -> ClientEv
     field = "endpoint" if fields.get("endpoint") else "to"
     url, address = str(fields.get(field) or ""), fields.get(f"{field}_address")
     return ClientEvent(at, name, address_url(url, str(address)) if address else url)
+
+
+@contextmanager
+def established_connections(endpoints: Sequence[str]) -> Iterator[list[float]]:
+    """Collect the times at which the running loop connects to these ``ip:port`` addresses."""
+    loop, times = asyncio.get_running_loop(), list[float]()
+    connect = loop.sock_connect
+
+    async def sock_connect(sock: socket.socket, address: Any) -> None:
+        await connect(sock, address)
+        if f"{address[0]}:{address[1]}" in endpoints:
+            times.append(environment.monotonic())
+
+    with mock.patch.object(loop, "sock_connect", sock_connect):
+        yield times
+
+
+def discard_events() -> None:
+    """Drop the client's events, whose formatting would take a fleet's CPU time."""
+
+    def drop(*_: object) -> Any:
+        raise structlog.DropEvent
+
+    structlog.configure(processors=[drop])
 
 
 def collect_events() -> list[ClientEvent]:

@@ -12,11 +12,13 @@ from typing import Final
 
 from ...client.endpoints import PathLike
 from ...client.errors import ConfigError
+from ...server_stub import system
 from ...server_stub.faults import Kind
 from . import clients as presets
 from . import faults as catalog
 from . import schema
 from .clients import ClientSpec
+from .job import JOIN_SECONDS
 from .random_faults import DEFAULT_BASE, MAX_SCHEDULES, RANDOM, SCHEDULES, random_schedule
 from .scenario import Scenario, Via
 from .scenario_file import format_scenario, read_scenario
@@ -37,6 +39,8 @@ SIMULATED_REQUEST_SECONDS: Final = 0.0005
 """Roughly the real time that a simulated request takes, per member."""
 SIMULATED_SETUP_REQUESTS: Final = 500
 """The requests that take about as long as a simulation's setup and heartbeats."""
+SIMULATED_IDLE_RATE: Final = 0.5
+"""The requests per second that take about as long as the streams of a fleet's client."""
 BUNDLED: Final = "the bundled server"
 _NO_FOLLOWER: Final = "1 has no follower; choose a fault such as --fault kill-leader"
 
@@ -106,7 +110,7 @@ class Plan:
 
     @property
     def every_ms(self) -> float:
-        """The interval between one client's puts."""
+        """The interval between one policy's puts."""
         workload = self.faults[0].workload
         return workload.interval_ms(workload.write_ratio)
 
@@ -131,10 +135,12 @@ class Plan:
 
     def seconds_on_cluster(self, scenario: Scenario, clients: Sequence[ClientSpec]) -> float:
         """Estimate the real time that one cluster of a run takes."""
+        fleet = scenario.workload.clients if scenario.is_fleet else 0
         if self.is_simulated:
             requests = _requests(scenario) * len(clients) + SIMULATED_SETUP_REQUESTS
+            requests += fleet * SIMULATED_IDLE_RATE * scenario.load_seconds()
             return requests * scenario.cluster.members * SIMULATED_REQUEST_SECONDS
-        seconds = SETUP_SECONDS + scenario.load_seconds()
+        seconds = SETUP_SECONDS + fleet * JOIN_SECONDS + scenario.load_seconds()
         if any(fault.is_sustained for fault in scenario.faults):  # the last request may time out
             seconds += max(client.timeout_seconds for client in clients) / 2
         if scenario.cluster.learner or scenario.cluster.data_mb:
@@ -239,15 +245,40 @@ def _check_mode(plan: Plan, scenario: Scenario) -> None:
         raise ConfigError("transport", "grpcio cannot be simulated; remove it or --simulate")
     if plan.is_random and not scenario.has_requests:
         raise ConfigError("--fault random", "compares requests; remove workload.watch_only")
+    if scenario.is_fleet:
+        _check_fleet(plan, scenario)
+
+
+def _check_fleet(plan: Plan, scenario: Scenario) -> None:
+    if plan.is_random:
+        raise ConfigError("--fault random", "runs one client per policy; remove workload.clients")
+    if scenario.thresholds.connections_per_client is not None and any(
+        client.uses_grpcio for client in plan.clients
+    ):
+        problem = "cannot be judged, because grpcio's connections are not counted"
+        raise ConfigError("thresholds.connections_per_client", problem)
+    if plan.is_simulated:
+        return
+    key, clients = f"{scenario.name}: workload.clients", scenario.workload.clients
+    if clients > schema.MAX_LIVE_FLEET:
+        limit = f"must be at most {schema.MAX_LIVE_FLEET:,} without --simulate"
+        raise ConfigError(key, f"{limit}; got {clients:,}")
+    system.raise_open_file_limit()  # the members and the workers inherit it
+    # A proxy has two sockets per connection, and so has a client that replaces one.
+    needed = 2 * clients * scenario.cluster.members + 100
+    if 0 <= (available := system.soft_limit("RLIMIT_NOFILE")) < needed:
+        problem = f"{clients:,} clients need {needed:,} open files, but the limit is {available:,}"
+        raise ConfigError(key, f"{problem}; raise it with ulimit -n, or add --simulate")
 
 
 def _requests(scenario: Scenario) -> float:
-    """Estimate the number of one client's requests."""
-    return scenario.workload.rate * scenario.load_seconds()
+    """Estimate the number of one policy's requests."""
+    return scenario.workload.total_rate * scenario.load_seconds()
 
 
 def _check_size(plan: Plan) -> None:
     requests, clients = [_requests(each) for each in plan.faults], len(plan.clients)
+    sender = "fleet" if plan.faults[0].is_fleet else "client"
     written = max(
         _requests(each)
         * each.workload.value_size
@@ -255,7 +286,7 @@ def _check_size(plan: Plan) -> None:
         for each in plan.faults
     )
     for amount, limit, unit, factor in (
-        (max(requests), MAX_CLIENT_REQUESTS, "requests per client and run", "the duration"),
+        (max(requests), MAX_CLIENT_REQUESTS, f"requests per {sender} and run", "the duration"),
         (sum(requests) * clients * plan.repeats, MAX_REQUESTS, "requests", "the number of runs"),
         (written / 2**20, MAX_WRITTEN_MB, "MiB of writes per run", "the value size"),
     ):

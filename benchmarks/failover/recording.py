@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
+from zlib import crc32
 
 from ...loadgen.stats import Call
 
@@ -18,6 +19,11 @@ if TYPE_CHECKING:
     from ...client.results import KeyValue
 
 PUT, GET, SERIALIZABLE_GET = "put", "get", "serializable get"
+
+
+def sender(kind: str, number: int, clients: int) -> int:
+    """Choose the client that sends a request, irregularly, but the same way in every worker."""
+    return crc32(f"{kind}{number}".encode()) % clients
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +80,17 @@ class LeaseRecord:
 
 
 @dataclass(frozen=True, slots=True)
+class FleetRecord:
+    """The clients of a worker that has more than one."""
+
+    clients: int
+    lost_leases: Sequence[float] = ()
+    """When each lease was lost."""
+    connections: Sequence[float] | None = None
+    """When each TCP connection was established, or None if the transport hides them."""
+
+
+@dataclass(frozen=True, slots=True)
 class Stored:
     """A key as the store had it at the end."""
 
@@ -83,7 +100,7 @@ class Stored:
 
 def stored_keys(prefix: str, kvs: Iterable[KeyValue]) -> dict[int, Stored]:
     """Index a worker's keys by the number of the put that wrote them."""
-    numbered = ((kv.key[len(prefix) :], kv) for kv in kvs)
+    numbered = ((kv.key[len(prefix) :].rpartition(b"/")[2], kv) for kv in kvs)
     return {int(n): Stored(kv.version, kv.mod_revision) for n, kv in numbered if n.isdigit()}
 
 
@@ -116,6 +133,18 @@ class Recording:
     """The requests that counted as slow before they had even started."""
     terms: Mapping[int, Sequence[float]] = field(default_factory=dict)
     """For each Raft term, when its first response arrived and when its last request began."""
+    fleet: FleetRecord | None = None
+
+    @property
+    def clients(self) -> int:
+        return self.fleet.clients if self.fleet else 1
+
+    @property
+    def lost_leases(self) -> Sequence[float]:
+        """When each lease was lost."""
+        if self.fleet:
+            return self.fleet.lost_leases
+        return () if self.lease.lost_at is None else (self.lease.lost_at,)
 
     def save(self, path: Path) -> None:
         path.write_text(json.dumps(asdict(self)))
@@ -141,6 +170,7 @@ class Recording:
             latest_start=fields["latest_start"],
             late_starts=fields["late_starts"],
             terms={int(term): times for term, times in fields["terms"].items()},
+            fleet=fields["fleet"] and FleetRecord(**fields["fleet"]),
         )
 
     def renamed(self, name: Callable[[str], str]) -> Recording:

@@ -32,8 +32,17 @@ class Injection:
 
 
 @dataclass(frozen=True, slots=True)
+class Served:
+    """The RPCs that a member has started since it was last asked. Logins are among them."""
+
+    at: float
+    rpcs: int
+    logins: int
+
+
+@dataclass(frozen=True, slots=True)
 class Outcome:
-    """One client's recording of one run. Times are in seconds since the load began."""
+    """One policy's recording of one run. Times are in seconds since the load began."""
 
     fault: str
     client: str
@@ -54,6 +63,8 @@ class Outcome:
     injections: Sequence[Injection] = ()
     leader_changes: Sequence[float] = ()
     """When the testbed noticed each new leader."""
+    served: Sequence[Served] = ()
+    """The work of the members, if they served a fleet."""
 
     def calls(self, kind: str = "") -> list[Call]:
         """Return the requests of one kind, or all of them."""
@@ -68,6 +79,8 @@ class Outcome:
     @property
     def window_end(self) -> float:
         """The end of the measurement window, which is the end of the fault unless that is brief."""
+        if self.recording.fleet:  # its recovery is what is measured
+            return self.seconds
         return min(max(self.recovered_at, self.injected_at + MIN_WINDOW_SECONDS), self.seconds)
 
     @property

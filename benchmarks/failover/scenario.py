@@ -16,6 +16,10 @@ BASELINE_SECONDS: Final = Fault.at
 """The default time before the first fault."""
 RECOVERY_SECONDS: Final = 3.0
 """The default duration of the load after the last fault has ended."""
+FLEET_RECOVERY_SECONDS: Final = 20.0
+"""The same for a fleet, whose reconnects and logins can outlast the fault by far."""
+FLEET_DEFAULTS: Final = {"rate": 0.5, "lease_ttl": 30}
+"""The workload of a typical service instance, for the keys that a fleet's file omits."""
 ROLLING_STEP_SECONDS: Final = 4.0
 """Roughly how long a rolling operation takes per member."""
 MAX_ROLLING_STEP_SECONDS: Final = 40.0
@@ -72,10 +76,21 @@ class Workload:
     """Whether the clients only hold a watch and a lease, while another client writes."""
     compare_members: bool = False
     """Whether half of the requests go to each member in turn, as a reference for the latency."""
+    clients: int = 1
+    """The number of clients of each policy. More than one is a fleet."""
+
+    @property
+    def total_rate(self) -> float:
+        """The requests per second of all clients of a policy."""
+        return self.rate * self.clients
 
     def interval_ms(self, share: float) -> float:
-        """Return the interval of requests that have a share of the rate, or 0 if there are none."""
-        return 1000 / (self.rate * share) if share else 0.0
+        """Return the interval of requests that have a share of the total rate, or 0 for none."""
+        return 1000 / (self.total_rate * share) if share else 0.0
+
+    def describe_rate(self) -> str:
+        each = f" from each of {self.clients:,} clients" if self.clients > 1 else ""
+        return f"{self.rate:g} requests per second{each}"
 
 
 @dataclass(frozen=True)
@@ -86,6 +101,10 @@ class Thresholds:
     longest_outage: float | None = None
     lost_leases: int | None = None
     longest_event_delay: float | None = None
+    recovery_time: float | None = None
+    rpcs_per_client: float | None = None
+    connections_per_client: float | None = None
+    logins_per_client: float | None = None
 
     def __bool__(self) -> bool:
         return self != Thresholds()
@@ -101,6 +120,10 @@ class Scenario:
     cluster: Cluster = Cluster()
     workload: Workload = Workload()
     thresholds: Thresholds = Thresholds()
+
+    @property
+    def is_fleet(self) -> bool:
+        return self.workload.clients > 1
 
     @property
     def has_requests(self) -> bool:
@@ -127,17 +150,24 @@ class Scenario:
         return max((seconds + 1.0 for seconds in limits if seconds), default=0.0)
 
     @property
+    def recovery_seconds(self) -> float:
+        """The default duration of the load after the last fault has ended."""
+        if not self.is_fleet:
+            return RECOVERY_SECONDS
+        return max(FLEET_RECOVERY_SECONDS, (self.thresholds.recovery_time or 0) + RECOVERY_SECONDS)
+
+    @property
     def couples_clients(self) -> bool:
-        """Whether clients change each other's results, through a fault or a proxy's rotation."""
+        """Whether policies change each other's results, through load, a fault or a proxy."""
         has_proxy = self.cluster.via in (Via.LOAD_BALANCER, Via.GRPC_BALANCER)
-        return has_proxy or any(fault.kind.depends_on_clients for fault in self.faults)
+        return self.is_fleet or has_proxy or any(f.kind.depends_on_clients for f in self.faults)
 
     def load_seconds(self, rolling_step_seconds: float = ROLLING_STEP_SECONDS) -> float:
         """Return the duration of the load, given the time per member of rolling operations."""
         ends = [] if self.faults else [BASELINE_SECONDS + MIN_WINDOW_SECONDS]
         for fault in self.faults:
             rolling = fault.kind.is_rolling * rolling_step_seconds * self.cluster.members
-            seconds = (fault.duration or rolling) + RECOVERY_SECONDS
+            seconds = (fault.duration or rolling) + self.recovery_seconds
             ends.append(fault.at + max(seconds, MIN_WINDOW_SECONDS, self.threshold_seconds))
         return self.workload.duration or max(ends)
 

@@ -14,7 +14,7 @@ from ...client.endpoints import PathLike
 from ...client.errors import ConfigError
 from ...server_stub.faults import Fault
 from .faults import BY_NAME
-from .scenario import Cluster, Scenario, Thresholds, Workload
+from .scenario import FLEET_DEFAULTS, Cluster, Scenario, Thresholds, Workload
 from .schema import KIND, MAX_FAULTS, OPTIONS, TABLES, TITLE, Rule, fault_rules
 
 
@@ -26,6 +26,8 @@ def read_scenario(path: PathLike) -> Scenario:
         table: _read_table(f"{name}: {table}", document.get(table, {}), rules)
         for table, rules in TABLES.items()
     }
+    if tables["workload"].get("clients", 1) > 1:
+        tables["workload"] = FLEET_DEFAULTS | tables["workload"]
     faults = document.get("fault", [])
     if not isinstance(faults, list) or not all(isinstance(each, dict) for each in faults):
         raise ConfigError(f"{name}: fault", "must be a list of tables; start each with [[fault]]")
@@ -74,6 +76,8 @@ def format_scenario(scenario: Scenario) -> str:
     for name in TABLES:
         table = getattr(scenario, name)
         values, defaults = asdict(table), asdict(type(table)())
+        if scenario.is_fleet:
+            defaults |= FLEET_DEFAULTS
         shown = {
             key: values[key] for key in values if key in OPTIONS or values[key] != defaults[key]
         }

@@ -15,6 +15,9 @@ from ...server_stub.faults import FOLLOWER, MINORITY, ROLES, Fault, Kind
 from .scenario import Scenario, Via
 
 MAX_MEMBERS: Final = 9
+MAX_RATE: Final = 5000
+MAX_LIVE_FLEET: Final = 1000
+MAX_SIMULATED_FLEET: Final = 2000
 MAX_SECONDS: Final = 3600
 MAX_FAULTS: Final = 100
 MAX_TITLE_LENGTH: Final = 80
@@ -86,6 +89,7 @@ def _title(value: object) -> object:
 _BOOLEAN: Final = Rule("true or false", lambda value: value if isinstance(value, bool) else None)
 TITLE: Final = Rule(f"one line of at most {MAX_TITLE_LENGTH} characters", _title)
 KIND: Final = choice(list(Kind))
+_PER_CLIENT: Final = ("rpcs_per_client", "connections_per_client", "logins_per_client")
 TABLES: Final[Mapping[str, Mapping[str, Rule]]] = {
     "cluster": {
         "members": integer(1, MAX_MEMBERS),
@@ -97,7 +101,11 @@ TABLES: Final[Mapping[str, Mapping[str, Rule]]] = {
         "zones": Rule(f"a list of up to {MAX_MEMBERS} round trips from 0 to 0.5 seconds", _zones),
     },
     "workload": {
-        "rate": _number(1, 5000),
+        "clients": Rule(
+            f"an integer from 1 to {MAX_LIVE_FLEET:,}, or to {MAX_SIMULATED_FLEET:,} if simulated",
+            integer(1, MAX_SIMULATED_FLEET).convert,
+        ),
+        "rate": _number(0.01, MAX_RATE),
         "duration": _seconds(1, MAX_SECONDS),
         "write_ratio": _number(0, 1),
         "value_size": integer(0, 2**20),
@@ -109,8 +117,10 @@ TABLES: Final[Mapping[str, Mapping[str, Rule]]] = {
     "thresholds": {
         "failed_percent": _number(0, 100),
         "longest_outage": _seconds(0, MAX_SECONDS),
-        "lost_leases": integer(0, 100),
+        "lost_leases": integer(0, MAX_SIMULATED_FLEET),
         "longest_event_delay": _seconds(0, MAX_SECONDS),
+        "recovery_time": _seconds(0, MAX_SECONDS),
+        **dict.fromkeys(_PER_CLIENT, _number(0, 10**6)),
     },
 }
 OPTIONS: Final = ("members", "tls", "auth", "via", "rate", "duration", "write_ratio", "value_size")
@@ -179,6 +189,29 @@ def check_consistency(scenario: Scenario) -> None:
         for other in others:
             if _is_set(scenario, key) and _is_set(scenario, other):
                 raise ConfigError(f"{scenario.name}: {other}", f"cannot be combined with {key}")
+    _check_fleet(scenario)
+    _check_rate(scenario)
+
+
+def _check_fleet(scenario: Scenario) -> None:
+    if scenario.is_fleet:
+        problem = "cannot be combined with workload.clients"
+        keys = [f"workload.{k}" for k in ("serializable_reads", "watch_only", "compare_members")]
+    else:
+        problem = "judges a fleet; set workload.clients to 2 or more"
+        keys = [f"thresholds.{key}" for key in ("recovery_time", *_PER_CLIENT)]
+    for key in keys:
+        if _is_set(scenario, key):
+            raise ConfigError(f"{scenario.name}: {key}", problem)
+
+
+def _check_rate(scenario: Scenario) -> None:
+    key, workload = f"{scenario.name}: workload.rate", scenario.workload
+    if workload.total_rate > MAX_RATE:
+        limit = f"must add up to at most {MAX_RATE:,} per policy"
+        raise ConfigError(key, f"{limit}; got {workload.describe_rate()}")
+    if workload.total_rate * (seconds := scenario.load_seconds()) < 1:
+        raise ConfigError(key, f"sends no request in {seconds:g} s; raise it or the duration")
 
 
 def _is_set(scenario: Scenario, path: str) -> bool:

@@ -13,6 +13,7 @@ from typing import Final, TypeVar, cast
 
 from ... import InsecurePasswordWarning, environment
 from ...server_stub.race import completes
+from ...server_stub.simulation.capacity import Capacity
 from ...server_stub.simulation.cluster import SimulatedCluster
 from ...server_stub.simulation.host import SimulatedHost
 from ...server_stub.simulation.load_balancer import SimulatedLoadBalancer
@@ -20,6 +21,7 @@ from ...server_stub.simulation.member_faults import SimulatedFaults
 from ...server_stub.simulation.runner import simulate
 from ...server_stub.simulation.timeline import Timeline
 from .clients import ClientSpec
+from .fleet_worker import work_as_fleet
 from .job import DONE, READY, Job
 from .measurement import Measurement
 from .observe import client_event
@@ -46,9 +48,19 @@ def run_simulated(
             await cluster.add_learner()
         return await Measurement(SimulatedTestbed(scenario, cluster), repeat).measure(clients)
 
-    size = scenario.cluster.members
+    size, capacity = scenario.cluster.members, _capacity(scenario)
     with _quiet_and_seeded(seed):
-        return simulate(measure, seed=seed, size=size, deadline_seconds=DEADLINE_SECONDS)
+        return simulate(
+            measure, seed=seed, size=size, capacity=capacity, deadline_seconds=DEADLINE_SECONDS
+        )
+
+
+def _capacity(scenario: Scenario) -> Capacity | None:
+    """Return the CPU of a fleet's members. TLS is not simulated, but its handshakes are paid."""
+    if not scenario.is_fleet:
+        return None
+    tls = Capacity()
+    return tls if scenario.cluster.tls else replace(tls, handshake_seconds=tls.stream_seconds)
 
 
 @contextmanager
@@ -99,10 +111,14 @@ class SimulatedTestbed(Testbed):
     def is_ready(self, member: str) -> bool:
         return self._members[member].is_ready
 
-    async def wait_until_healthy(self) -> str:
+    async def started_rpcs(self, member: str) -> tuple[int, int]:
+        received = self._members[member].received()
+        return received.rpcs.total(), received.logins
+
+    async def wait_until_healthy(self, seconds: float = HEALTHY_SECONDS) -> str:
         for member in self._cluster:
-            await member.wait_until_ready(HEALTHY_SECONDS)
-        return (await self._cluster.wait_for_leader(HEALTHY_SECONDS)).name
+            await member.wait_until_ready(seconds)
+        return (await self._cluster.wait_for_leader(seconds)).name
 
     def delay_clients(self, member: str, seconds: float) -> None:
         self._client_delays[member] = seconds
@@ -121,7 +137,8 @@ class SimulatedWorker:
         self._host, self._timeline = host, timeline
         self._sent = {word: asyncio.Event() for word in (READY, DONE)}
         self._control = Control(lambda word: self._sent[word].set())
-        self._task = host.create_task(work(job, self._control))
+        run = work_as_fleet if job.clients > 1 else work
+        self._task = host.create_task(run(job, self._control))
 
     async def wait_until_ready(self) -> None:
         await self._expect(READY)
@@ -147,6 +164,8 @@ class SimulatedWorker:
         except Exception as error:
             summary, traceback = describe_failure(error)
             raise WorkerFailed(f"the client raised {summary}", traceback) from None
+        if recording.fleet:
+            return recording
         began = recording.began - environment.monotonic() + self._timeline.seconds
         events = [
             client_event(each.seconds - began, each.name, each.fields)

@@ -127,7 +127,11 @@ class Testbed(ABC):
         """Return whether a member has begun to serve clients since its last start."""
 
     @abstractmethod
-    async def wait_until_healthy(self) -> str:
+    async def started_rpcs(self, member: str) -> tuple[int, int]:
+        """Return a member's RPCs and logins over all of its starts, as far as they are known."""
+
+    @abstractmethod
+    async def wait_until_healthy(self, seconds: float = HEALTHY_SECONDS) -> str:
         """Wait until all members serve clients, and return the leader."""
 
     @abstractmethod

@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass
+from math import inf
 from typing import Final
 
+from .fleet_measures import CONNECTIONS, LOGINS, RECOVERY_TIME, RPCS
 from .measures import FAILURE_RATE, LEASES_LOST, OUTAGE, WORST_EVENT_DELAY
 from .plan import Plan
 from .results import Results
 
-_UNITS: Final = {"failed_percent": "%", "longest_outage": " s", "longest_event_delay": " s"}
+_UNITS: Final = {
+    "failed_percent": "%",
+    **dict.fromkeys(("longest_outage", "longest_event_delay", "recovery_time"), " s"),
+}
 
 
 @dataclass(frozen=True)
@@ -24,7 +29,8 @@ class ThresholdCheck:
 
     def __str__(self) -> str:
         verdict, unit = "met" if self.passed else "exceeded", _UNITS.get(self.threshold, "")
-        values = f"{self.observed:.4g}{unit} (limit {self.limit:g}{unit})"
+        observed = "never" if self.observed == inf else f"{self.observed:.4g}{unit}"
+        values = f"{observed} (limit {self.limit:g}{unit})"
         return f"{self.policy}: {self.threshold} {verdict}: {values}"
 
 
@@ -39,6 +45,10 @@ def threshold_checks(plan: Plan, results: Results) -> list[ThresholdCheck]:
             "longest_outage": max(OUTAGE.values(runs), default=0.0) / 1000,
             "lost_leases": sum(LEASES_LOST.values(runs)),
             "longest_event_delay": max(WORST_EVENT_DELAY.values(runs), default=0.0),
+            "recovery_time": max(RECOVERY_TIME.values(runs), default=0.0),
+            "rpcs_per_client": max(RPCS.values(runs), default=0.0),
+            "connections_per_client": max(CONNECTIONS.values(runs), default=inf),
+            "logins_per_client": max(LOGINS.values(runs), default=0.0),
         }
         checks += [
             ThresholdCheck(policy, key, limit, observed[key], passed=observed[key] <= limit)

@@ -15,6 +15,8 @@ from .scenario import Scenario
 
 MAX_LATE_SECONDS: Final = 1.0
 """A stall as long as the election timeout is a fault in itself."""
+MAX_FLEET_LATE_SECONDS: Final = 2.0
+"""A fleet that reconnects needs a burst of CPU time. It must not use up a connection's timeout."""
 MAX_LATE_SHARE: Final = 0.1
 """The share of requests that may count as slow before they have even started."""
 SETTLE_SECONDS: Final = 4.0
@@ -41,9 +43,10 @@ def without_invalid(results: Results, scenario: Scenario, leadership: Leadership
     outcomes = results.outcomes
     if not outcomes:
         return results
-    cluster_problem = _unplanned_election(outcomes, leadership) or _slow_baseline(
-        outcomes, scenario
-    )
+    election = _unplanned_election(outcomes, leadership)
+    cluster_problem = election or _slow_baseline(outcomes, scenario)
+    if scenario.is_fleet:  # a starved fleet also makes the cluster look slow
+        cluster_problem = starvation(outcomes[0].recording) or cluster_problem
     checked = Results(missing=[*results.missing])
     for run in outcomes:
         if reason := cluster_problem or starvation(run.recording):
@@ -53,10 +56,14 @@ def without_invalid(results: Results, scenario: Scenario, leadership: Leadership
     return checked
 
 
+def max_late_seconds(clients: int) -> float:
+    return MAX_LATE_SECONDS if clients == 1 else MAX_FLEET_LATE_SECONDS
+
+
 def starvation(recording: Recording) -> str:
     """Describe how a load generator fell behind, or return "" if it kept up."""
     is_often_late = recording.late_starts > MAX_LATE_SHARE * len(recording.calls)
-    if is_often_late or recording.latest_start > MAX_LATE_SECONDS:
+    if is_often_late or recording.latest_start > max_late_seconds(recording.clients):
         return f"the load generator was starved, and ran up to {recording.latest_start:.1f} s late"
     return ""
 
@@ -82,6 +89,8 @@ def _slow_baseline(outcomes: Sequence[Outcome], scenario: Scenario) -> str:
 def _unplanned_election(outcomes: Sequence[Outcome], leadership: Leadership) -> str:
     if leadership.at_start != leadership.expected:
         return "there was an unplanned election while the clients connected"
+    if outcomes[0].recording.fleet:  # an election that its load causes is part of the result
+        return ""
     planned = [period for each in outcomes[0].injections for period in _election_periods(each)]
     changes = list(_term_changes(outcomes))
     # Clients see no new term if every request fails.

@@ -8,9 +8,10 @@ describes the protocol with the parent.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from traceback import format_exception
 from typing import Final
 
@@ -32,9 +33,10 @@ from .recording import (
     Recording,
     Stored,
     WatchEvent,
+    sender,
     stored_keys,
 )
-from .validity import MAX_LATE_SECONDS
+from .validity import max_late_seconds
 
 WARM_UP_SECONDS: Final = 1.0
 """Between the first request and the load, so that every connection is up."""
@@ -51,18 +53,20 @@ CATCH_UP_SECONDS: Final = 15.0
 
 
 class Load:
-    """The requests and streams of one client, and what they have recorded so far."""
+    """The requests and streams of a worker's clients, and what they have recorded so far."""
 
-    def __init__(self, etcd: AsyncClient, job: Job, *, is_reference: bool = False) -> None:
+    def __init__(
+        self, clients: Mapping[int, AsyncClient], job: Job, *, is_reference: bool = False
+    ) -> None:
         self.loops = self._loops(job, is_reference)
         self.watched: list[WatchEvent] = []
         self.watch_error = ""
-        self.lease = LeaseRecord()
+        self.leases: dict[int, LeaseRecord] = {}
         self.stale_reads = 0
         self.backward_reads: list[float] = []
         self.terms: dict[int, tuple[float, float]] = {}
         self.began = environment.monotonic()
-        self._etcd = etcd
+        self._clients = clients
         self._job = job
         self._value = b"v" * job.value_size
         self._acknowledged = -1
@@ -88,35 +92,47 @@ class Load:
                 first_seconds=shortest_ms / 1000 * (index + offset) / len(requests),
                 kind=kind,
                 failures=EtcdError,
+                selects=partial(self._is_own, kind),
             )
             for index, (kind, call, every_ms) in enumerate(requests)
         ]
+
+    def _is_own(self, kind: str, number: int) -> bool:
+        return sender(kind, number, self._job.clients) in self._job.own_clients
 
     def now(self) -> float:
         return environment.monotonic() - self.began
 
     def _key(self, number: int) -> str:
         """Return the key of a put. -1 stands for a key that is neither watched nor audited."""
-        prefix = self._job.prefix
-        return f"{prefix}{number:08}" if number >= 0 else f"{prefix.rstrip('/')}-initial"
+        prefix, folder = self._job.prefix, self._folder(sender(PUT, number, self._job.clients))
+        return f"{prefix}{folder}{number:08}" if number >= 0 else f"{prefix.rstrip('/')}-initial"
+
+    def _folder(self, client: int) -> str:
+        """Return the part of a key that lets a fleet's client watch only its own puts."""
+        return f"{client}/" if self._job.clients > 1 else ""
+
+    def _sender(self, kind: str, number: int) -> AsyncClient:
+        return self._clients[sender(kind, number, self._job.clients)]
 
     async def _put(self, number: int) -> str:
         began = self.now()
-        result = await self._etcd.put(self._key(number), self._value)
+        result = await self._sender(PUT, number).put(self._key(number), self._value)
         self._acknowledged = max(self._acknowledged, number)
         self._record_term(result.header, began)
         return self._served(result.header)
 
     async def _get(self, number: int) -> str:
         newest, began = self._acknowledged, self.now()
-        result = await self._etcd.range(self._key(newest))
+        result = await self._sender(GET, number).range(self._key(newest))
         self.stale_reads += newest >= 0 and not result.kvs
         self._record_term(result.header, began)
         return self._served(result.header)
 
     async def _get_serializably(self, number: int) -> str:
         seen, began = self._revision, self.now()
-        result = await self._etcd.range(self._key(self._acknowledged), serializable=True)
+        etcd = self._sender(SERIALIZABLE_GET, number)
+        result = await etcd.range(self._key(self._acknowledged), serializable=True)
         if result.header.revision < seen:
             self.backward_reads.append(began)
         return self._served(result.header)
@@ -130,22 +146,28 @@ class Load:
         self._revision = max(self._revision, header.revision)
         return f"{header.member_id:x}"
 
+    async def write_initial_key(self) -> None:
+        """Give the gets a value to return if there are no puts."""
+        if self._job.get_every_ms and not self._job.every_ms and 0 in self._clients:
+            await self._clients[0].put(self._key(-1), self._value, timeout=OPEN_SECONDS)
+
     async def warm_up(self, group: asyncio.TaskGroup) -> list[asyncio.Task[None]]:
         """Connect to all endpoints and open the streams, on the pinned endpoint if there is one."""
-        if self._job.get_every_ms and not self._job.every_ms:  # so that gets return a value
-            await self._etcd.put(self._key(-1), self._value, timeout=OPEN_SECONDS)
+        await self.write_initial_key()
         tasks = await self.open_streams(group) if self._job.pin else []
         if self._job.pin:
-            self._etcd.set_endpoints(self._job.endpoints)
+            self._clients[0].set_endpoints(self._job.endpoints)
         await asyncio.sleep(WARM_UP_SECONDS)
         return tasks or await self.open_streams(group)
 
-    async def open_streams(self, group: asyncio.TaskGroup) -> list[asyncio.Task[None]]:
+    async def open_streams(
+        self, group: asyncio.TaskGroup, client: int = 0
+    ) -> list[asyncio.Task[None]]:
         """Open the watch and the lease, and return the tasks that record them until cancelled."""
-        job, tasks = self._job, []
+        job, etcd, tasks = self._job, self._clients[client], []
         if job.watch_prefix:
-            watch = self._etcd.watch(
-                job.watch_prefix,
+            watch = etcd.watch(
+                job.watch_prefix + self._folder(client),
                 prefix=True,
                 require_leader=job.require_leader,
                 timeout=OPEN_SECONDS,
@@ -153,23 +175,23 @@ class Load:
             await watch.open()
             tasks.append(group.create_task(self._record_events(watch)))
         if job.lease_ttl:
-            grant = await self._etcd.leases.grant(job.lease_ttl, timeout=OPEN_SECONDS)
-            lease = await self._etcd.leases.keep_alive(grant.id).open()
-            self.lease = LeaseRecord(lease.ttl)
-            tasks.append(group.create_task(self._record_loss(lease)))
+            grant = await etcd.leases.grant(job.lease_ttl, timeout=OPEN_SECONDS)
+            lease = await etcd.leases.keep_alive(grant.id).open()
+            self.leases[client] = LeaseRecord(lease.ttl)
+            tasks.append(group.create_task(self._record_loss(client, lease)))
         return tasks
 
     async def _record_events(self, watch: AsyncWatch) -> None:
         try:
             async for event in watch:
-                number = int(event.key.removeprefix(self._job.watch_prefix.encode()))
+                number = int(event.key.rpartition(b"/")[2])
                 self.watched.append(WatchEvent(self.now(), number, event.revision))
         except EtcdError as error:
             self.watch_error = str(error).splitlines()[0]
 
-    async def _record_loss(self, lease: AsyncLease) -> None:
+    async def _record_loss(self, client: int, lease: AsyncLease) -> None:
         await lease.lost.wait()
-        self.lease = LeaseRecord(lease.ttl, self.now(), str(lease.lost.reason))
+        self.leases[client] = LeaseRecord(lease.ttl, self.now(), str(lease.lost.reason))
 
     async def catch_up(self, stored: dict[int, Stored]) -> None:
         """Wait until the watch has delivered every key in the store."""
@@ -178,6 +200,20 @@ class Load:
             if {event.number for event in self.watched} >= stored.keys():
                 return
             await asyncio.sleep(0.05)
+
+    def recording(self) -> Recording:
+        """Return what the requests and the watches have recorded."""
+        return Recording(
+            calls=[call for loop in self.loops for call in loop.calls],
+            began=self.began,
+            watched=self.watched if self._job.watch_prefix else None,
+            watch_error=self.watch_error,
+            stale_reads=self.stale_reads,
+            backward_reads=self.backward_reads,
+            latest_start=max((loop.late_seconds for loop in self.loops), default=0.0),
+            late_starts=sum(loop.late_starts for loop in self.loops),
+            terms=self.terms,
+        )
 
 
 class Control:
@@ -233,10 +269,10 @@ async def work(job: Job, control: Control) -> Recording:
     """Execute a job, and return everything but the client's log events."""
     async with AsyncExitStack() as stack:
         etcd = await stack.enter_async_context(connected(job))
-        load, reference_loops = Load(etcd, job), []
+        load, reference_loops = Load({0: etcd}, job), []
         if job.compares_members:
             direct = await stack.enter_async_context(connected(_reference_job(job)))
-            reference_loops = Load(direct, _reference_job(job), is_reference=True).loops
+            reference_loops = Load({0: direct}, _reference_job(job), is_reference=True).loops
         group = await stack.enter_async_context(asyncio.TaskGroup())
         for task in await load.warm_up(group):
             stack.callback(task.cancel)
@@ -245,32 +281,24 @@ async def work(job: Job, control: Control) -> Recording:
         sockets = Sockets(etcd, [*job.endpoints, *job.members], load.now)
         states = EndpointStates(etcd, load.now)
         sampling = group.create_task(sample(sockets, states))
-        await _send_requests([*load.loops, *reference_loops], load.began, job, control.stopped)
+        await send_requests([*load.loops, *reference_loops], load.began, job, control.stopped)
         control.send(DONE)
         await control.may_audit.wait()
         sampling.cancel()
         stored = await read_back(job, job.watch_prefix or job.prefix)
         if job.watch_prefix:
             await load.catch_up(stored)
-    return Recording(
-        calls=[call for loop in load.loops for call in loop.calls],
-        began=load.began,
+    return replace(
+        load.recording(),
         stored=stored,
-        watched=load.watched if job.watch_prefix else None,
-        watch_error=load.watch_error,
-        lease=load.lease,
+        lease=load.leases.get(0, LeaseRecord()),
         sockets=sockets.samples,
         endpoint_states=states.changes,
-        stale_reads=load.stale_reads,
-        backward_reads=load.backward_reads,
         reference_calls=[call for loop in reference_loops for call in loop.calls],
-        latest_start=max((loop.late_seconds for loop in load.loops), default=0.0),
-        late_starts=sum(loop.late_starts for loop in load.loops),
-        terms=load.terms,
     )
 
 
-async def _send_requests(
+async def send_requests(
     loops: Sequence[OpenLoop], began: float, job: Job, stopped: asyncio.Event
 ) -> None:
     """Return when the load has ended and the last request has finished."""
@@ -278,7 +306,7 @@ async def _send_requests(
         for loop in loops:
             running.create_task(loop.run(began, job.seconds, stopped))
         while not stopped.is_set() and (left := began + job.seconds - environment.monotonic()) > 0:
-            if any(loop.late_seconds > MAX_LATE_SECONDS for loop in loops):
+            if any(loop.late_seconds > max_late_seconds(job.clients) for loop in loops):
                 stopped.set()  # the run is invalid, and more load would only delay its audit
             with suppress(TimeoutError):
                 await asyncio.wait_for(stopped.wait(), min(left, SAMPLE_SECONDS))

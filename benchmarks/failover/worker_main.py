@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import os
 import sys
 import threading
@@ -10,8 +11,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from .dns_stub import dns_record
+from .fleet_worker import work_as_fleet
 from .job import AUDIT, BEGIN, STOP, TRACEBACK_FILE, Job
-from .observe import collect_events
+from .observe import collect_events, discard_events
 from .worker import Control, describe_failure, work
 
 
@@ -49,6 +51,13 @@ class Parent(Control):
 
 
 async def record(job: Job) -> None:
+    if job.clients > 1:
+        discard_events()
+        # A collection would stall all clients, for as long as it takes to scan all of them.
+        gc.set_threshold(50_000)
+        recording = await work_as_fleet(job, Parent(), when_started=gc.freeze)
+        recording.save(Path(job.recording))
+        return
     logged = collect_events()
     recording = await work(job, Parent())
     events = [replace(each, at=each.at - recording.began) for each in logged]

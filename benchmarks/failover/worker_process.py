@@ -16,6 +16,7 @@ from .job import AUDIT, BEGIN, DONE, READY, STOP, TRACEBACK_FILE, Job
 from .recording import Recording
 
 START_SECONDS: Final = 60.0
+START_SECONDS_PER_CLIENT: Final = 0.5
 GRACE_SECONDS: Final = 25.0
 """A worker that overruns its load and the last request's timeout by this much is killed."""
 AUDIT_SECONDS: Final = 60.0
@@ -53,7 +54,8 @@ class WorkerProcess:
             )
 
     def wait_until_ready(self) -> None:
-        self._expect(READY, START_SECONDS, "while connecting")
+        seconds = START_SECONDS + START_SECONDS_PER_CLIENT * (self.job.clients - 1)
+        self._expect(READY, seconds, "while connecting")
 
     def begin(self, at: float) -> None:
         """Start the load at a time on the monotonic clock."""

@@ -80,7 +80,7 @@ def bench() -> None:
     "--rate",
     type=float,
     metavar="RATE",
-    help="Requests per second for each policy, up to 5000.  [default: 50]",
+    help="Requests per second for each client, up to 5000.  [default: 50]",
 )
 @click.option(
     "--duration",
@@ -116,6 +116,9 @@ def failover(config: str | None, output: Path | None, print_scenario: bool, **op
     Prints failed requests, p99 latency and the longest outage for each policy and fault, and writes
     a chart and the raw results. The default run takes under a minute. The benchmark starts local
     clusters. To measure your own cluster, use 'pinwheel failover'.
+
+    With 'clients' under [workload] in a scenario file, each policy runs a fleet. The report adds
+    the time to recover, lost leases, and the RPCs, connections and logins per client.
 
     The exit code is 1 if a run could not be measured, or if the audit found a lost or duplicated
     write. It is 3 if a scenario's threshold was exceeded.

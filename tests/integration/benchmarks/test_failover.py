@@ -167,7 +167,7 @@ def test_every_policy_gets_the_users_settings_but_not_their_cluster(tmp_path, mo
             ["--members=1"],
             "--members: 1 has no follower; choose a fault such as --fault kill-leader",
         ),
-        (["--rate=nan"], "--rate: must be a number from 1 to 5,000"),
+        (["--rate=nan"], "--rate: must be a number from 0.01 to 5,000"),
         (["--duration=2h"], "--duration: must be from 1 to 3,600 seconds"),
         (["--duration=2"], "at: must be less than the workload's duration of 2 s"),
         (["--write-ratio=50"], "--write-ratio: must be a number from 0 to 1"),

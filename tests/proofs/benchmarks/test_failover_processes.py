@@ -171,3 +171,32 @@ def test_a_stalled_client_process_invalidates_its_run(tmp_path):
         worker.resume()
         output = process.communicate()[0]
     assert "Repeating the run, because the load generator was starved" in output
+
+
+@pytest.mark.parametrize("server", [(), (f"--etcd={ETCD}",)], ids=["bundled", "etcd"])
+def test_a_fleet_is_counted_across_a_full_restart(tmp_path, server):
+    fault = 'fault = [{kind = "restart", target = "all"}]'
+    (tmp_path / "s.toml").write_text(f"workload = {{clients = 10, duration = 20}}\n{fault}")
+    options = ("--scenario=s.toml", "--tls", "--auth", "--balancer=round_robin", *server)
+    (run,) = finished_runs(tmp_path, *options)
+    served = run["fleet"]["served"]
+    assert sum(at > run["struck"] for at in run["fleet"]["connections"]) >= 30
+    assert min(each["rpcs"] for each in served) >= 0
+    assert sum(each["logins"] for each in served if each["at"] < run["struck"]) == 0
+    assert sum(each["logins"] for each in served) >= 10
+
+
+def test_a_fleet_stops_early_if_one_of_its_processes_falls_behind(tmp_path):
+    fault = 'fault = [{kind = "pause"}]'
+    (tmp_path / "s.toml").write_text(f"workload = {{clients = 101, duration = 3000}}\n{fault}")
+    with bench(tmp_path, "--scenario=s.toml", "--balancer=round_robin") as process:
+        for message in ("Repeating the run, because the load generator", "Stopping, because"):
+            children = children_during_a_hang(process)
+            worker = next(each for each in children if "worker_main" in " ".join(each.cmdline()))
+            worker.suspend()
+            time.sleep(3)
+            worker.resume()
+            assert any(line.startswith(message) for line in process.stdout)
+        output = " ".join(process.stdout.read().split())
+        assert process.wait() == 1
+    assert "This machine cannot run 101 clients" in output

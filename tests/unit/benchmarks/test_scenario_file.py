@@ -43,6 +43,15 @@ def test_built_in_and_generated_scenarios_survive_a_round_trip(read):
         assert read(format_scenario(scenario)) == replace(scenario, name="s.toml")
 
 
+@pytest.mark.parametrize(
+    ("keys", "rate", "lease_ttl"), [("", 0.5, 30), ("rate = 50\nlease_ttl = 5", 50, 5)]
+)
+def test_a_fleet_has_its_own_defaults_which_survive_a_round_trip(read, keys, rate, lease_ttl):
+    scenario = read(f"[workload]\nclients = 20\n{keys}")
+    assert (scenario.workload.rate, scenario.workload.lease_ttl) == (rate, lease_ttl)
+    assert read(format_scenario(scenario)) == scenario
+
+
 def test_the_manuals_example_fits_20_lines(tmp_path):
     path = documented_scenario("upgrade.toml", tmp_path)
     assert len(path.read_text().splitlines()) <= 20
@@ -71,7 +80,7 @@ def test_a_file_from_windows_is_read(read, encoding):
         ("cluster = 5", "cluster: must be a table"),
         ("[cluster]\nmembers = true", "cluster.members: must be an integer from 1 to 9"),
         ('[cluster]\nvia = "lb"', "cluster.via: must be one of direct, dns, load-balancer"),
-        ("[workload]\nrate = inf", "workload.rate: must be a number from 1 to 5,000"),
+        ("[workload]\nrate = inf", "workload.rate: must be a number from 0.01 to 5,000"),
         ('[fault]\nkind = "kill"', "start each with [[fault]]"),
         ("[[fault]]", "fault[1].kind: is required, and must be one of kill, stop,"),
         (KILL + '[[fault]]\nkind = "burn"', "fault[2].kind: must be one of kill, stop, pause,"),
@@ -84,6 +93,11 @@ def test_a_file_from_windows_is_read(read, encoding):
         pytest.param(KILL * 101, "at most 100 faults", id="101 faults"),
         ("workload.watch_only = true\nthresholds.failed_percent = 0", "cannot be combined"),
         ('title = "\\u001b[2J"', "title: must be one line"),
+        ("workload.clients = 2001", "clients: must be an integer from 1 to 1,000, or to 2,000 if"),
+        ("workload.rate = 0.01", "rate: sends no request in 8 s"),
+        ("workload = {clients = 200, rate = 50}", "got 50 requests per second from each of 200"),
+        ("workload = {clients = 2, watch_only = true}", "cannot be combined with workload.clients"),
+        ("thresholds.logins_per_client = 0", "logins_per_client: judges a fleet"),
         ("members: 5", "is not TOML"),
     ],
 )
