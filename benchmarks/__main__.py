@@ -15,6 +15,7 @@ SECTIONS: Final = {
     "Client": {
         "failover": "Failed and slow requests of each policy during faults",
         "client.availability": "The default policy in the scenarios of examples/scenarios",
+        "client.overload": "A fleet's recovery from cluster-wide faults, versus clientv3",
         "client.throughput": "CPU time per request and throughput, versus other clients",
         "client.throughput.bulk": "Throughput of bulk operations",
         "client.throughput.reads": "Batched gets and large scans, versus other clients",

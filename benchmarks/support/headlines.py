@@ -11,6 +11,7 @@ HEADLINES: Final = {"failover-summary": "failover"}
 """The page that each topic is copied from."""
 ROWS: Final = {
     "failover": "[Failed requests](docs/benchmarks/failover.md) while a follower hangs",
+    "overload": "[Recovery of a fleet](docs/benchmarks/overload.md) from a full restart",
     "cpu": "[CPU time per get](docs/benchmarks/client.md), 128 tasks, relative",
     "batching": "[Gets per second](docs/benchmarks/reads.md) with `batch_reads`, relative",
     "startup": "[A script](docs/benchmarks/client.md#startup-time) that gets one key",
@@ -30,9 +31,11 @@ class Figures(NamedTuple):
 
 def replace_row(readme: str, row: str, figures: Figures, form: Callable[[float], str]) -> str:
     """Replace a row of the comparison. Raises ValueError if the README does not have it."""
-    best = (max if figures.is_higher_better else min)(figures.peers, key=figures.peers.__getitem__)
-    numbers = map(form, (figures.own, figures.clientv3, figures.peers[best]))
-    line = f"| {' | '.join([ROWS[row], *numbers, best.partition('==')[0]])} |"
+    peer = ["-", "Not measured"]
+    if peers := figures.peers:
+        best = (max if figures.is_higher_better else min)(peers, key=peers.__getitem__)
+        peer = [form(peers[best]), best.partition("==")[0]]
+    line = f"| {' | '.join([ROWS[row], form(figures.own), form(figures.clientv3), *peer])} |"
     text, count = re.subn(rf"^\| {re.escape(ROWS[row])} .*", lambda _: line, readme, flags=re.M)
     if count != 1:
         raise ValueError(f"the README must have one row for {row}; found {count}")

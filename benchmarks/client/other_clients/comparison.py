@@ -12,7 +12,7 @@ from typing import Final
 from benchmarks.support import third_party_clients
 from benchmarks.support.report import ROOT
 from benchmarks.support.third_party_clients import CLIENTV3, Peer, PeerUnavailable
-from etcd_pinwheel import ConfigError
+from etcd_pinwheel import Config, ConfigError
 from etcd_pinwheel.benchmarks.failover import clients as presets
 from etcd_pinwheel.benchmarks.failover.clients import ClientSpec
 from etcd_pinwheel.benchmarks.failover.plan import Plan
@@ -25,6 +25,7 @@ PEERS: Final = (
     third_party_clients.AETCD,
 )
 TUNED_CLIENTV3: Final = f"{CLIENTV3}, fastest keepalive"
+PINGING_CLIENTV3: Final = f"{CLIENTV3}, same keepalive"
 _FASTEST_KEEPALIVE: Final = {"keepalive_time": 10.0, "keepalive_timeout": 1.0}
 """grpc-go raises a shorter interval to 10 s. The timeout is as long as etcd's election timeout."""
 
@@ -36,7 +37,9 @@ def comparison_plan(plan: Plan, *, with_peers: bool) -> Plan:
         clients.append(
             (presets.named if plan.is_historical else presets.with_defaults)("exactly_once")
         )
-    if with_peers:
+    if with_peers and plan.faults[0].is_fleet:
+        clients += clientv3_fleets(plan)
+    elif with_peers:
         clusters = [each.cluster for each in plan.faults]
         if plan.is_simulated or any(c.tls or c.auth or c.via is Via.DNS for c in clusters):
             raise ConfigError("--peers", "does not support --simulate, --tls, --auth or --via dns")
@@ -47,6 +50,19 @@ def comparison_plan(plan: Plan, *, with_peers: bool) -> Plan:
         ]
         clients += [client(peer.requirements[0], partial(_python_command, peer)) for peer in PEERS]
     return replace(plan, clients=clients)
+
+
+def clientv3_fleets(plan: Plan) -> list[ClientSpec]:
+    """Return clientv3 with the plan's timeout, both without pings and with the plan's."""
+    if plan.is_simulated or plan.faults[0].cluster.via is Via.DNS:
+        raise ConfigError("--peers", "does not support --simulate or --via dns")
+    config = Config(**plan.clients[0].settings)
+    client = partial(_client, command=_go_command, timeout=config.timeout)
+    pings = {
+        "keepalive_time": config.keepalive_time or 0.0,
+        "keepalive_timeout": config.keepalive_timeout,
+    }
+    return [client(CLIENTV3), client(PINGING_CLIENTV3, **pings)]
 
 
 def _client(name: str, command: Callable[[], list[str]], **settings: float) -> ClientSpec:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from benchmarks.client import availability
+from benchmarks.client import availability, overload
 from etcd_pinwheel.benchmarks.failover.benchmark import Benchmark
 from etcd_pinwheel.benchmarks.failover.plan import make_plan
 from etcd_pinwheel.benchmarks.failover.scenario import Via
@@ -10,6 +10,8 @@ from etcd_pinwheel.benchmarks.failover.scenario import Via
 pytestmark = pytest.mark.usefixtures("default_transport")
 
 NAMES = sorted(path.stem for path in availability.FOLDER.glob("*.toml"))
+FLEETS = [name for name in NAMES if name.startswith("fleet-")]
+NAMES = [name for name in NAMES if name not in FLEETS]
 
 
 def simulate(name, policy, via, folder):
@@ -22,6 +24,7 @@ def simulate(name, policy, via, folder):
 
 def test_the_benchmark_runs_every_file():
     assert sorted(name for group in availability.SCENARIOS.values() for name in group) == NAMES
+    assert sorted(f"fleet-{name}" for name in overload.SCENARIOS) == FLEETS
 
 
 @pytest.mark.parametrize("via", [Via.DIRECT, Via.LOAD_BALANCER])
