@@ -138,7 +138,8 @@ class Plan:
         fleet = scenario.workload.clients if scenario.is_fleet else 0
         if self.is_simulated:
             requests = _requests(scenario) * len(clients) + SIMULATED_SETUP_REQUESTS
-            requests += fleet * SIMULATED_IDLE_RATE * scenario.load_seconds()
+            lifetime = fleet * JOIN_SECONDS / 2 + scenario.load_seconds()  # of the average client
+            requests += fleet * SIMULATED_IDLE_RATE * lifetime
             return requests * scenario.cluster.members * SIMULATED_REQUEST_SECONDS
         seconds = SETUP_SECONDS + fleet * JOIN_SECONDS + scenario.load_seconds()
         if any(fault.is_sustained for fault in scenario.faults):  # the last request may time out
