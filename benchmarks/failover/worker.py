@@ -36,7 +36,7 @@ from .recording import (
     sender,
     stored_keys,
 )
-from .validity import max_late_seconds
+from .validity import MAX_LATE_SHARE, max_late_seconds
 
 WARM_UP_SECONDS: Final = 1.0
 """Between the first request and the load, so that every connection is up."""
@@ -306,10 +306,18 @@ async def send_requests(
         for loop in loops:
             running.create_task(loop.run(began, job.seconds, stopped))
         while not stopped.is_set() and (left := began + job.seconds - environment.monotonic()) > 0:
-            if any(loop.late_seconds > max_late_seconds(job.clients) for loop in loops):
+            if _is_starved(loops, job):
                 stopped.set()  # the run is invalid, and more load would only delay its audit
             with suppress(TimeoutError):
                 await asyncio.wait_for(stopped.wait(), min(left, SAMPLE_SECONDS))
+
+
+def _is_starved(loops: Sequence[OpenLoop], job: Job) -> bool:
+    """Return whether the run is invalid, even if all remaining requests start on time."""
+    if any(loop.late_seconds > max_late_seconds(job.clients) for loop in loops):
+        return True
+    planned = sum(1000 * job.seconds / ms for ms in (job.every_ms, job.get_every_ms) if ms)
+    return job.clients > 1 and sum(loop.late_starts for loop in loops) > MAX_LATE_SHARE * planned
 
 
 def first_error(error: BaseException) -> BaseException:

@@ -1,5 +1,7 @@
 """The limits and the evaluation of a fleet in the failover benchmark."""
 
+import asyncio
+import time
 from dataclasses import replace
 from io import BytesIO, TextIOWrapper
 from math import inf
@@ -13,6 +15,7 @@ from etcd_pinwheel.benchmarks.failover.audit import audit_events
 from etcd_pinwheel.benchmarks.failover.clients import ROUND_ROBIN
 from etcd_pinwheel.benchmarks.failover.fleet_charts import terminal_chart
 from etcd_pinwheel.benchmarks.failover.fleet_processes import merged
+from etcd_pinwheel.benchmarks.failover.job import Job
 from etcd_pinwheel.benchmarks.failover.measures import WORST_EVENT_DELAY
 from etcd_pinwheel.benchmarks.failover.plan import make_plan
 from etcd_pinwheel.benchmarks.failover.recording import (
@@ -26,6 +29,8 @@ from etcd_pinwheel.benchmarks.failover.recording import (
 from etcd_pinwheel.benchmarks.failover.results import Injection, Results, Served
 from etcd_pinwheel.benchmarks.failover.scenario import Scenario, Workload
 from etcd_pinwheel.benchmarks.failover.validity import Leadership, without_invalid
+from etcd_pinwheel.benchmarks.failover.worker import send_requests
+from etcd_pinwheel.loadgen.open_loop import OpenLoop
 from etcd_pinwheel.server_stub import system
 from tests.support.benchmarks.failover_runs import outcome, put
 
@@ -139,6 +144,14 @@ def test_a_starved_fleet_is_invalid_but_one_that_causes_an_election_is_not(late_
     results = Results([run(load(), latest_start=late_seconds)])
     checked = without_invalid(results, scenario, Leadership("m2", "m2", None, 20.0))
     assert bool(checked.outcomes) == is_valid
+
+
+def test_a_fleet_stops_once_a_tenth_of_its_requests_have_started_late():
+    job, stopped = Job([], "", seconds=3600, every_ms=1000, clients=10), asyncio.Event()
+    loop = OpenLoop(None, every_seconds=1, selects=lambda _: False)
+    loop.late_starts = 361
+    asyncio.run(send_requests([loop], time.monotonic(), job, stopped))
+    assert stopped.is_set()
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "ascii"])
