@@ -9,7 +9,7 @@ from typing import TypeAlias
 
 from ...client.keys import text_of
 from ...client.platforms import exit_code_of
-from ...client.streams.keep_alive import LossReason
+from ...client.streams.renewal import LossReason
 from ...client.sync.lock import Leadership, Lock
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpcs import KV_RANGE

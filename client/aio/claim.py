@@ -50,8 +50,8 @@ from ..runtime.clock import monotonic
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
 from ..streams import watch_machine as _watch_machine  # noqa: F401
-from ..streams.keep_alive import LossReason
 from ..streams.lease import open_until_known
+from ..streams.renewal import LossReason
 from ..streams.watch import WatchFilter, watch_after
 from ..telemetry import losses
 from .claim_key import ClaimKey

@@ -16,7 +16,7 @@ from ..recipes.lock_queue import LockQueue
 from ..results import KeyValue
 from ..runtime.async_waiting import Condition, postponable, running, shielded, undone_by
 from ..runtime.clock import monotonic
-from ..streams.keep_alive import LossReason
+from ..streams.renewal import LossReason
 from .claim import AsyncClaim, AsyncClaimLoss, acquire_timeout_error
 from .drivers.core import AsyncCore
 from .lease import AsyncLease

@@ -9,7 +9,7 @@ from contextlib import suppress
 from ..arguments import Duration, plain_function, wait_seconds
 from ..runtime.async_waiting import Event, shielded
 from ..runtime.callbacks import call_all
-from ..streams.keep_alive import LossReason
+from ..streams.renewal import LossReason
 from ..telemetry.losses import LOSS_CAUSES
 
 

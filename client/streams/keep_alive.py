@@ -31,17 +31,16 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import dataclass
-from enum import StrEnum
 from itertools import chain, count
 from random import Random
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, TypeAlias
 
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..auth.session import READ_INTERVAL_SECONDS
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import PermissionDenied, Unauthenticated
+from .renewal import Backlog, LossReason, Renewal
 from .renewal_streams import GRACE_SECONDS, RenewalStream, Request, StreamDemand
 from .stream import (
     SUSPECT_RESTORE,
@@ -55,9 +54,6 @@ from .stream import (
 )
 
 _NEVER: Final = float("inf")
-MIN_RESPONSE_SECONDS: Final = 0.5
-MAX_RESPONSE_SECONDS: Final = 30.0
-UNKNOWN_TTL_RESPONSE_SECONDS: Final = 2.0
 RIVALS_PER_TIMEOUT: Final = 4
 """That makes twelve before a lease's deadline, since a proxy may send each to the same member."""
 MAX_OPEN_RIVALS: Final = 8
@@ -65,157 +61,7 @@ CHECK_SECONDS: Final = 1.0
 """The interval between deadline checks, which bounds how late a loss is noticed after sleep."""
 
 _Actions: TypeAlias = Actions[LeaseKeepAliveRequest]
-
-
-class LossReason(StrEnum):
-    """The reason why a lease is no longer kept alive, or a lock or leadership has ended."""
-
-    EXPIRED = "expired"
-    """The lease no longer exists. It expired, or was revoked other than through this object."""
-    UNANSWERED = "unanswered"
-    """No renewal was acknowledged, or no read found the claim's key, before the client's deadline.
-
-    The lease or the key may still exist.
-    """
-    REVOKED = "revoked"
-    """The lease was revoked through this object."""
-    DENIED = "denied"
-    """Like ``UNANSWERED``, because etcd rejected the password or the user lacks a permission."""
-    CLOSED = "closed"
-    """This object or its client was closed.
-
-    Closing this object leaves the lease to expire. Closing the client revokes the leases that the
-    client granted.
-    """
-    DELETED = "deleted"
-    """The lock's or candidate's key was deleted, either directly or together with its lease."""
-    RESIGNED = "resigned"
-    """The lock was released, or the leader resigned, through this object."""
-
-    @classmethod
-    def after(cls, cause: Exception | None) -> LossReason:
-        """Return the reason for a missed deadline, given the last error.
-
-        :meta private:
-        """
-        is_denied = isinstance(cause, PermissionDenied | Unauthenticated)
-        return cls.DENIED if is_denied else cls.UNANSWERED
-
-
-@dataclass(eq=False, slots=True)
-class Renewal:
-    """The renewal state of one lease. Renewal is periodic unless ``once`` is set."""
-
-    lease_id: int
-    ttl_seconds: int | None
-    """The lease's TTL, or None if it is unknown until the first response."""
-    deadline: float = _NEVER
-    """The time at which the lease counts as lost. Only a revocation moves it backward."""
-    next_send: float = 0.0
-    """The time at which the lease is due. Infinite while it is in the backlog."""
-    once: bool = False
-    is_over: bool = False
-    """Whether the lease is lost, or its single renewal has completed."""
-    loss: LossReason | None = None
-    cause: Exception | None = None
-    """The stream's last error when the lease was lost."""
-    is_revoked_here: bool = False
-    """Whether the application has asked this client to revoke it, so its loss is no incident."""
-    renewed_ttl_seconds: int | None = None
-    """The TTL in the last response."""
-    attempts: int = 0
-    """The number of requests that the server may have applied, with or without a response."""
-    added_at: float = 0.0
-    sent_at: float = -_NEVER
-    """The send time of the latest request."""
-    renewed_at: float = -_NEVER
-    """The send time of the latest acknowledged request."""
-    scheduled_at: float = _NEVER
-    """The time of this renewal's valid entry in the machine's schedule."""
-
-    @classmethod
-    def granted(cls, lease_id: int, ttl_seconds: int, sent_at: float) -> Renewal:
-        """Return the renewal of a lease whose grant was requested at ``sent_at``."""
-        return cls(lease_id, ttl_seconds, sent_at + ttl_seconds, sent_at + ttl_seconds / 3)
-
-    @property
-    def response_timeout_seconds(self) -> float:
-        """The time to wait for a response before trying another stream."""
-        if self.ttl_seconds is None:
-            return UNKNOWN_TTL_RESPONSE_SECONDS
-        return min(max(self.ttl_seconds / 6, MIN_RESPONSE_SECONDS), MAX_RESPONSE_SECONDS)
-
-    def record_response(self, ttl_seconds: int, sent_at: float) -> None:
-        """Record the response to a request that was sent at ``sent_at``."""
-        self.ttl_seconds = self.renewed_ttl_seconds = ttl_seconds
-        known = self.deadline if self.deadline != _NEVER else 0.0
-        self.deadline = max(known, sent_at + ttl_seconds)
-        self.renewed_at = sent_at
-        self.next_send = sent_at + ttl_seconds / 3
-        if self.sent_at > sent_at:  # a later request is still in flight
-            self.next_send = max(self.next_send, self.sent_at + self.response_timeout_seconds)
-
-
 _Stream: TypeAlias = RenewalStream[Renewal]
-
-
-class _Entry(NamedTuple):
-    """A renewal in the backlog. The leading fields are its sort key."""
-
-    is_denied: bool
-    deadline: float
-    order: int
-    added_at: float
-    renewal: Renewal
-
-
-class _Backlog:
-    """The due renewals that are not sent yet, by deadline."""
-
-    def __init__(self) -> None:
-        self._entries: dict[Renewal, _Entry] = {}
-        self._heap: list[_Entry] = []
-        """The entries, including discarded ones."""
-        self._order = count()
-
-    def __len__(self) -> int:
-        return len(self._entries)
-
-    def add(self, renewal: Renewal, now: float, *, is_denied: bool) -> None:
-        """Add a renewal, unless it is already waiting."""
-        if renewal in self._entries:
-            return
-        # A single renewal has no known deadline, but its caller is waiting
-        deadline = min(
-            renewal.deadline,
-            renewal.added_at + UNKNOWN_TTL_RESPONSE_SECONDS if renewal.once else _NEVER,
-        )
-        entry = _Entry(is_denied, deadline, next(self._order), now, renewal)
-        self._entries[renewal] = entry
-        heapq.heappush(self._heap, entry)
-
-    def discard(self, renewal: Renewal) -> None:
-        """Remove a renewal if it is waiting."""
-        if self._entries.pop(renewal, None) and len(self._heap) > 2 * len(self._entries):
-            self._heap = sorted(self._entries.values())
-
-    def first(self) -> Renewal:
-        """Return the most urgent renewal. The backlog must not be empty."""
-        while self._entries.get(self._heap[0].renewal) is not self._heap[0]:
-            heapq.heappop(self._heap)
-        return self._heap[0].renewal
-
-    def required_rate(self, now: float) -> float:
-        """Return the renewals per second at which none waits longer than its response timeout.
-
-        A renewal that has used up most of that time gets a further quarter of it.
-        """
-        rate = 0.0
-        for entry in self._entries.values():
-            if not entry.is_denied:
-                timeout = entry.renewal.response_timeout_seconds
-                rate += 1 / max(entry.added_at + timeout - now, timeout / 4)
-        return rate
 
 
 class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveResponse]):
@@ -230,7 +76,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         self._schedule: list[tuple[float, int, Renewal]] = []
         """A heap of the times at which renewals may be due or lost."""
         self._order = count()
-        self._backlog = _Backlog()
+        self._backlog = Backlog()
         self._streams: dict[int, _Stream] = {0: RenewalStream(0)}
         """The main stream and then the extra ones, by number."""
         self._numbers = count(1)

@@ -18,7 +18,7 @@ from ..operations.until_known import until_known
 from ..runtime.clock import clock_that_counts_sleep
 from ..runtime.flow import Flow, Send, Step, wrap_steps
 from ..runtime.in_flight import InFlight
-from .keep_alive import LossReason, Renewal
+from .renewal import LossReason, Renewal
 
 # Pickles from earlier releases look for these two classes here
 from ..operations.lease import LeaseRevocation as LeaseRevocation  # isort: skip

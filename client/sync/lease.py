@@ -31,9 +31,9 @@ from ..operations import lease as flows
 from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
 from ..runtime.clock import clock_that_counts_sleep
 from ..runtime.waiting import Event, cleanup, postponable, shielded, undone_by
-from ..streams.keep_alive import LossReason, Renewal
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
+from ..streams.renewal import LossReason, Renewal
 from ..telemetry import losses
 from ..telemetry.observer import Observer
 

@@ -17,7 +17,7 @@ from ..recipes.lock_queue import LockQueue
 from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
-from ..streams.keep_alive import LossReason
+from ..streams.renewal import LossReason
 from .claim import Claim, ClaimLoss, acquire_timeout_error
 from .drivers.core import SyncCore
 from .lease import Lease

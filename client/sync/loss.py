@@ -10,7 +10,7 @@ from contextlib import suppress
 from ..arguments import Duration, plain_function, wait_seconds
 from ..runtime.callbacks import call_all
 from ..runtime.waiting import Event, shielded
-from ..streams.keep_alive import LossReason
+from ..streams.renewal import LossReason
 from ..telemetry.losses import LOSS_CAUSES
 
 

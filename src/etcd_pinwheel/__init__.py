@@ -154,7 +154,7 @@ if TYPE_CHECKING:
     from .client.results import RangeResult as RangeResult
     from .client.results import SwapResult as SwapResult
     from .client.results import TxnResult as TxnResult
-    from .client.streams.keep_alive import LossReason as LossReason
+    from .client.streams.renewal import LossReason as LossReason
     from .client.streams.watch import EventType as EventType
     from .client.streams.watch import WatchBatch as WatchBatch
     from .client.streams.watch import WatchEvent as WatchEvent
@@ -249,7 +249,7 @@ _NAMES = {
         "WrongEventLoop"
     ),
     "client.balancing": "BalancingPolicy Generation",
-    "client.streams.keep_alive": "LossReason",
+    "client.streams.renewal": "LossReason",
     "client.keys": "prefix_end",
     "client.operations.lease": "LeaseGrant LeaseRevocation LeaseTimeToLive",
     "client.channel.endpoint_view": "ConnectivityState EndpointView HeldWrites LinkState",

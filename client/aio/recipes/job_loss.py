@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...core.claim_checks import HeldKey
 from ...errors import _JobLost
 from ...results import KeyValue
-from ...streams.keep_alive import LossReason
+from ...streams.renewal import LossReason
 from ...telemetry import losses
 from ..drivers.core import AsyncCore
 from ..lease import AsyncLease, AsyncLeaseLoss

@@ -359,7 +359,7 @@ BUGS = {
     "lease_is_trusted_for_two_ttls": Bug(
         "safety.lease",
         all_of(uses("leased_key"), suffers("black_hole", "pause_clients", on_all=True)),
-        wrapping("client.streams.keep_alive.Renewal.record_response", with_two_ttls),
+        wrapping("client.streams.renewal.Renewal.record_response", with_two_ttls),
     ),
     "key_ttl_is_ignored": Bug(
         "safety.ttl", uses("key_ttl"), forcing("AsyncNamespace.put", ttl=None)
@@ -367,7 +367,7 @@ BUGS = {
     "renewals_are_not_counted": Bug(
         "liveness.lease",
         all_of(uses("lease"), balances),
-        wrapping("client.streams.keep_alive.Renewal.record_response", with_the_old_deadline),
+        wrapping("client.streams.renewal.Renewal.record_response", with_the_old_deadline),
     ),
     "lock_admits_two": Bug(
         "safety.lock",

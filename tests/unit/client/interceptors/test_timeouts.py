@@ -13,7 +13,7 @@ from etcd_pinwheel import AsyncClient, Client, Config, TimedOut
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.operations import maintenance
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
-from etcd_pinwheel.client.streams.keep_alive import Renewal
+from etcd_pinwheel.client.streams.renewal import Renewal
 from etcd_pinwheel.client.sync.claim import ClaimLoss
 from etcd_pinwheel.client.sync.lease import LeaseLoss
 from etcd_pinwheel.client.transport.grpcio.channels import channel_setup

@@ -12,7 +12,7 @@ import pytest
 from etcd_pinwheel import AsyncClient, Client
 from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep, sleep_aware_clock
 from etcd_pinwheel.client.streams import lease
-from etcd_pinwheel.client.streams.keep_alive import Renewal
+from etcd_pinwheel.client.streams.renewal import Renewal
 from etcd_pinwheel.client.sync.drivers.core import SyncCore
 from etcd_pinwheel.client.sync.lease import LeaseLoss
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse

@@ -8,7 +8,8 @@ from random import Random
 import pytest
 
 from etcd_pinwheel.client.errors import ClientClosed
-from etcd_pinwheel.client.streams.keep_alive import MAX_OPEN_RIVALS, LossReason, Renewal
+from etcd_pinwheel.client.streams.keep_alive import MAX_OPEN_RIVALS
+from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
 from etcd_pinwheel.client.streams.renewal_streams import MAX_STREAMS
 from tests.support.client.serial_server import Simulation
 

@@ -19,7 +19,8 @@ from etcd_pinwheel.client.errors import (
     Unauthenticated,
 )
 from etcd_pinwheel.client.runtime.flow import CLOSED_UNDER_STREAM
-from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal
+from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine
+from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
 from etcd_pinwheel.client.streams.stream import StreamMachine
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
 from etcd_pinwheel.client.streams.watcher import Watcher
