@@ -1,42 +1,175 @@
-"""Token bucket that limits extra load on unresponsive members, like gRPC's retry throttling."""
+"""The one budget for all work that a client's application did not ask for. No I/O.
+
+Silence may mean a faulty member, which more work can get past, or an overload, which more work
+prolongs. Canceling does not take the cost back, because etcd still finishes the work.
+
+Rule 1: evidence. A wait that the cluster's latency explains justifies nothing. If a later request
+has overtaken a longer wait, the fault is local, and the work is free.
+
+Rule 2: reserve. Otherwise, the work draws on a small reserve, which is enough to find the member
+that still responds. Behind one address, each try is a random draw, so those may overdraw it.
+
+Rule 3: trials. Beyond that, each kind of work gets one trial at a time, at growing intervals. A
+trial tells a dead path from a slow cluster.
+
+Rule 4: refill. Each response refills a part of the budget, and all of it once the cluster is prompt
+again. Hedges only save time, so they are paid from what responses add to a full budget.
+
+First attempts and due lease renewals never ask the budget.
+"""
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Callable
+from enum import Enum, auto
+from math import inf
+from typing import Final, NamedTuple
 
-MAX_TOKENS: Final = 1.0
-"""Number of calls or probes that may time out before the client stops probing. Every client in a
-fleet has this many tokens, and a larger value keeps an overloaded cluster from recovering
-(docs/benchmarks/fleet.md)."""
-TOKEN_RATIO: Final = 0.1
-"""Tokens earned per response. Extra load is limited to this fraction of the successful calls."""
+from .timing import OVERLOAD_SECONDS, Responsiveness
+
+
+class Work(Enum):
+    """A kind of work. Each has its own trials, because only one may get past a given fault."""
+
+    RETRY = auto()
+    """An attempt that races an overdue one."""
+    CHECK = auto()
+    """A quorum check or a token check."""
+    PROBE = auto()
+    STREAM = auto()
+    """A stream that races or replaces a silent one."""
+    CONNECTION = auto()
+    """An extra connection."""
+    RECONNECT = auto()
+    """The replacement of a connection whose ping is overdue."""
+    LOGIN = auto()
+    """A login that races an overdue one."""
+
+
+RESERVE: Final = 4.0
+"""The reserve, in RPCs. Every client of a fleet spends it at the start of an outage."""
+OVERDRAFT: Final = 30.0
+"""The limit for random draws. It covers six connections. If a load balancer chooses among three
+members at random, all of them land on the faulty one in 1 of 729 cases."""
+COSTS: Final = {
+    Work.RETRY: 1.0,
+    Work.CHECK: 1.0,
+    Work.PROBE: 2.0,
+    Work.STREAM: 2.0,
+    Work.CONNECTION: 4.0,
+    Work.RECONNECT: 4.0,
+    Work.LOGIN: 8.0,
+}
+EARNED_PER_RESPONSE: Final = 0.1
+"""On a slow cluster, extra work is limited to this fraction of the responses, plus the trials."""
+MAX_SAVED_HEDGES: Final = 10.0
+
+TRIAL_GROWTH: Final = 3.0
+"""The factor by which each piece of work extends the interval of its kind. That starts at 3 s for
+each RPC that the work costs."""
+MIN_DRAW_SECONDS: Final = 2.0
+DRAW_GROWTH: Final = 2.0
+"""The same for random draws, once the overdraft is spent."""
+MAX_TRIAL_SECONDS: Final = 10.0
+"""The longest interval of a random draw, and of other work for each RPC that it costs."""
+TRIAL_JITTER: Final = 0.25
+
+
+class _Trial(NamedTuple):
+    allowed_at: float
+    seconds: float
+
+
+_FIRST_TRIAL: Final = _Trial(-inf, 0.0)
 
 
 class Budget:
-    """Token bucket that responses refill and timeouts drain (gRFC A6). It needs no clock.
+    """A client's budget, and the signal that refills it.
 
-    When almost nothing succeeds, the client adds almost no load, so an overload ends with its
-    cause. There is no lock, because an update that is lost between threads is harmless.
-
-    Invariant: 0 <= spent <= capacity.
+    There is no lock, because an update that is lost between threads is harmless. ``draw`` returns a
+    random number between 0 and 1.
     """
 
-    __slots__ = ("capacity", "spent")
+    __slots__ = ("_draw", "_trials", "cluster", "saved_hedges", "spent")
 
-    def __init__(self, capacity: float = MAX_TOKENS) -> None:
-        self.capacity = capacity
+    def __init__(self, draw: Callable[[], float], prompt_seconds: float = OVERLOAD_SECONDS) -> None:
+        self._draw = draw
+        self.cluster = Responsiveness(prompt_seconds)
         self.spent = 0.0
-        """Number of missing tokens."""
+        """Invariant: 0 <= spent <= OVERDRAFT."""
+        self.saved_hedges = 0.0
+        self._trials: dict[tuple[Work, bool], _Trial] = {}
+        """The next trial of each kind, for direct work and for random draws."""
 
     @property
-    def exhausted(self) -> bool:
-        """Whether less than one token is left."""
-        return self.spent > self.capacity - 1.0
+    def is_exhausted(self) -> bool:
+        """Whether the reserve cannot pay for another RPC."""
+        return self.spent > RESERVE - 1.0
 
-    def spend(self) -> None:
-        """Record a call or probe that timed out."""
-        self.spent = min(self.spent + 1.0, self.capacity)
+    def allows(self, work: Work, since: float, now: float, *, is_draw: bool = False) -> bool:
+        """Decide whether to start some work, and pay for it if so.
 
-    def earn(self, tokens: float = TOKEN_RATIO) -> None:
-        """Record a response."""
-        self.spent = max(self.spent - tokens, 0.0)
+        Args:
+            work: The kind of work.
+            since: When the latest request was sent that the work would make up for.
+            now: Monotonic time in seconds.
+            is_draw: Whether a load balancer chooses the member, so that a repetition may help.
+        """
+        if self.cluster.explains(now - since, now):
+            return False
+        return self.cluster.has_overtaken(since) or self.allows_trial(work, now, is_draw=is_draw)
+
+    def allows_trial(self, work: Work, now: float, *, is_draw: bool = False) -> bool:
+        """Apply rules 2 and 3 alone, for work that has its own evidence."""
+        is_covered = self.spent + COSTS[work] <= (OVERDRAFT if is_draw else RESERVE)
+        last = self._trials.get((work, is_draw), _FIRST_TRIAL)
+        if not is_covered and now < last.allowed_at:
+            return False
+        if is_draw:
+            seconds = max(0.0 if is_covered else DRAW_GROWTH * last.seconds, MIN_DRAW_SECONDS)
+            self._trials[work, True] = self._pay(work, min(seconds, MAX_TRIAL_SECONDS), now)
+        else:
+            self.spend(work, now)
+        return True
+
+    def spend(self, work: Work, now: float) -> None:
+        """Pay for work without asking, because it is bounded and first attempts wait for it."""
+        cost, last = COSTS[work], self._trials.get((work, False), _FIRST_TRIAL)
+        seconds = min(TRIAL_GROWTH * max(last.seconds, cost), MAX_TRIAL_SECONDS * cost)
+        self._trials[work, False] = trial = self._pay(work, seconds, now)
+        if work is Work.RECONNECT:  # it shows all that an extra connection would
+            self._trials[Work.CONNECTION, False] = trial
+
+    def _pay(self, work: Work, seconds: float, now: float) -> _Trial:
+        """Pay for work, and return the next trial, which follows after about this long."""
+        self.spent = min(self.spent + COSTS[work], OVERDRAFT)
+        return _Trial(now + seconds * (1.0 + TRIAL_JITTER * (2 * self._draw() - 1)), seconds)
+
+    def responded(self, seconds: float, now: float) -> None:
+        """Record the response to a small request that took this long."""
+        self.cluster.measure(seconds, now)
+        if self.spent:
+            self.spent = max(self.spent - EARNED_PER_RESPONSE, 0.0)
+            if not (self.spent and self.cluster.is_overloaded(now)):
+                self.refill()
+
+    def responded_locally(self, seconds: float, now: float) -> None:
+        """Record a response that needs neither disk nor peers. A prompt one proves little."""
+        if seconds > self.cluster.prompt_seconds:
+            self.responded(seconds, now)
+        else:
+            self.cluster.shorten_memory()
+
+    def refill(self) -> None:
+        """Restore the whole budget, because the cluster responds in time."""
+        self.spent, self._trials = 0.0, {}
+
+    def save_for_hedges(self, hedges: float) -> None:
+        """Add to the savings, or take from them. They may be overdrawn."""
+        self.saved_hedges = min(self.saved_hedges + hedges, MAX_SAVED_HEDGES)
+
+    def allows_hedge(self) -> bool:
+        """Decide whether to hedge a read, and pay for it if so."""
+        is_allowed = self.saved_hedges >= 1.0 and not self.is_exhausted
+        self.saved_hedges -= is_allowed
+        return is_allowed

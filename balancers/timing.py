@@ -6,10 +6,18 @@ from math import inf
 from typing import Final
 
 LATENCY_MULTIPLE: Final = 4
+SLOWDOWN_MULTIPLE: Final = 2
+"""The tolerance for a latency that already reflects a slowdown. More would delay failover."""
+MAX_PATIENCE_SECONDS: Final = 2.0
+"""The most that a slow cluster delays the first suspicion, which must leave time for a failover."""
 OVERLOAD_SECONDS: Final = 0.25
 """The default latency of a small request above which the cluster counts as overloaded."""
 MEMORY_SECONDS: Final = 8.0
 """The time for which a slow response extends time limits. It exceeds the default timeout."""
+MEMORY_MULTIPLE: Final = 8
+MAX_MEMORY_SECONDS: Final = 60.0
+"""A very slow response counts for this multiple of its duration, unless a prompt one follows. When
+most requests time out, the next response may be that far away."""
 SAMPLE_SECONDS: Final = 0.01
 """The minimum interval between latency samples, which saves a busy client CPU time."""
 RISE_WEIGHT: Final = 0.1
@@ -71,21 +79,67 @@ class Estimate:
             self._earlier = inf
 
 
-class ClusterLatency(Estimate):
-    """The latency of a client's latest small request to any member."""
+class Responsiveness:
+    """Whether any member responds to a client, and how fast.
 
-    def __init__(self, overload_seconds: float = OVERLOAD_SECONDS) -> None:
-        super().__init__(MEMORY_SECONDS)
-        self._overload_seconds = overload_seconds
+    The latency is that of the slower of the last two small requests, because even a starved cluster
+    is prompt now and then.
+    """
+
+    __slots__ = ("_last", "_latency", "_reached_at", "prompt_seconds")
+
+    def __init__(self, prompt_seconds: float = OVERLOAD_SECONDS) -> None:
+        self.prompt_seconds = prompt_seconds
+        self._last = Estimate(MEMORY_SECONDS)
+        self._latency = Estimate(MEMORY_SECONDS)
+        self._reached_at = -inf
+        """When the latest request was sent that has a response."""
+
+    def reached(self, sent_at: float) -> None:
+        """Record a response whose duration says nothing about the load, such as a large one."""
+        if sent_at > self._reached_at:
+            self._reached_at = sent_at
+
+    def measure(self, seconds: float, now: float) -> None:
+        """Record the response to a small request."""
+        last, latency = self._last, self._latency
+        if seconds <= self.prompt_seconds < last.seconds and now < latency.expires_at:
+            latency.set(last.seconds, last.measured_at)  # with the usual memory
+        else:
+            latency.set(max(seconds, last.get(now)), now)
+            if MEMORY_MULTIPLE * seconds > MEMORY_SECONDS:
+                latency.expires_at = now + min(MEMORY_MULTIPLE * seconds, MAX_MEMORY_SECONDS)
+        last.set(seconds, now)
+        self.reached(now - seconds)
+
+    def shorten_memory(self) -> None:
+        """Record a sign that a member has CPU time to spare."""
+        self._latency.set(self._latency.seconds, self._latency.measured_at)
+
+    def latency(self, now: float) -> float:
+        """Return the recent latency in seconds, or 0 if there is none."""
+        return self._latency.get(now)
 
     def is_overloaded(self, now: float) -> bool:
         """Return whether the cluster is so slow that extra requests would do harm."""
-        return self.seconds > self._overload_seconds and now < self.expires_at
+        return self._latency.seconds > self.prompt_seconds and now < self._latency.expires_at
 
     def was_prompt_since(self, moment: float) -> bool:
-        """Return whether the latest response came after that moment, and showed no overload."""
-        return self.measured_at > moment and not self.is_overloaded(self.measured_at)
+        """Return whether the latest response came after that moment, and was prompt."""
+        return self._last.measured_at > moment and self._last.seconds <= self.prompt_seconds
+
+    def has_overtaken(self, sent_at: float) -> bool:
+        """Return whether any member has responded to a request that was sent after this time."""
+        return self._reached_at > sent_at
+
+    def explains(self, waited_seconds: float, now: float) -> bool:
+        """Return whether an overload is explanation enough for a wait."""
+        return self.is_overloaded(now) and waited_seconds < SLOWDOWN_MULTIPLE * self.latency(now)
 
     def overdue_after(self, min_seconds: float, now: float) -> float:
         """Return a time limit that grows while the cluster is slow."""
-        return overdue_after(self.get(now), min_seconds)
+        return overdue_after(self._latency.get(now), min_seconds)
+
+    def suspect_after(self, min_seconds: float, now: float) -> float:
+        """Return that limit for the first look at a silent member."""
+        return max(min_seconds, min(self.overdue_after(0.0, now), MAX_PATIENCE_SECONDS))

@@ -57,6 +57,14 @@ TRANSPORTS: Final = get_args(TransportName)
 
 EXACTLY_ONCE_PREFIX: Final = "__etcd_pinwheel/once/"
 
+_DEFAULTS_BY_IDENTITY: Final = {
+    "keepalive_time": float("10"),
+    "keepalive_timeout": float("5"),
+    "connect_timeout": float("3"),
+}
+"""Defaults whose identity shows that the setting was omitted. Python may share the object of a
+literal with an application's."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class Config:
@@ -124,13 +132,15 @@ class Config:
     """The private key of ``cert``."""
     server_name: str | None = None
     """The name to verify in the server's certificate, instead of the endpoint's host."""
-    keepalive_time: float | None = 10.0
+    keepalive_time: float | None = _DEFAULTS_BY_IDENTITY["keepalive_time"]
     """How often to ping a connection that is in use. None disables pings. etcd disconnects clients
     that ping more often than every 5 seconds."""
-    keepalive_timeout: float = 5.0
-    """How long to wait for the response to a ping."""
-    connect_timeout: float = 3.0
-    """The timeout of a connection attempt to one address, including the TLS handshake."""
+    keepalive_timeout: float = _DEFAULTS_BY_IDENTITY["keepalive_timeout"]
+    """How long to wait for the response to a ping. If both keepalive settings are omitted,
+    ``health_aware`` waits up to 20 seconds while no member responds."""
+    connect_timeout: float = _DEFAULTS_BY_IDENTITY["connect_timeout"]
+    """The timeout of a connection attempt to one address, including the TLS handshake. If it is
+    omitted, ``health_aware`` waits up to 20 seconds for the handshake of an accepted connection."""
     reconnect_backoff_max: float = 2.0
     """The longest delay between connection attempts. Each attempt resolves the name again."""
     retry_backoff_first: float = 0.025
@@ -216,6 +226,13 @@ class Config:
             raise ConfigError(
                 "keepalive_time", "must be at least 5 s, or etcd closes the connection"
             )
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out the omitted settings, because a pickle does not preserve identity."""
+        return {name: each for name, each in vars(self).items() if not is_omitted(self, name)}
+
+    def __setstate__(self, state: Mapping[str, Any]) -> None:
+        vars(self).update(_DEFAULTS_BY_IDENTITY, **state)
 
     def _check_chain_settings(self) -> None:
         name = "interceptors"
@@ -314,6 +331,11 @@ class Config:
 
 SECRET_SETTINGS: Final = frozenset(each.name for each in fields(Config) if not each.repr)
 """The settings that may hold a credential, which no output shows. ``repr=False`` declares one."""
+
+
+def is_omitted(config: Config, name: str) -> bool:
+    """Return whether a connection's time limit is left to the client."""
+    return name in _DEFAULTS_BY_IDENTITY and getattr(config, name) is _DEFAULTS_BY_IDENTITY[name]
 
 
 def without_secrets(settings: Mapping[str, Any]) -> dict[str, Any]:

@@ -44,8 +44,8 @@ class HealthAware:
         self.__bridge = LegacyBridge(self, policy)
         self.__route: Policy | LegacyBridge = policy
         """The receiver of requests: the bridge only if ``pick`` or ``done`` is overridden."""
-        self._cluster_latency = policy.members.latency
-        """The driver paces its retries with the same estimate."""
+        self._shared_budget = policy.members.budget
+        """The driver pays for its own extra work from the same budget."""
 
     @property
     def safeguards(self) -> Safeguards:

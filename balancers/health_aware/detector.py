@@ -54,6 +54,7 @@ class FailureDetector:
             return
         member.identify(identity.member_id)
         member.latency.on_round_trip(identity.seconds, now)
+        self._members.budget.responded_locally(identity.seconds, now)
         if identity.is_learner:
             member.health.set_report(report := Health(serving=True, learner=True))
             member.health.leave(Trigger.FAILED, self._problem(report, now), now)
@@ -82,17 +83,17 @@ class FailureDetector:
                 member.on_no_response(now, silence)
                 if seconds < member.silence_limit(silence, now):
                     return []  # the deadline was too short to prove anything
-                self._prober.budget.spend()
             case Failure.UNAVAILABLE:
                 member.on_response(now)
             case Failure.NOT_SENT | Failure.BROKEN:
                 member.on_broken()
         health.add_failure()
         if health.failures < self._options.eject_after or not self._may_suspect(member):
-            return self._prober.probe(member, now)
+            # After a timeout, the member may be too busy for a probe
+            return [] if failure is Failure.TIMED_OUT else self._prober.probe(member, now)
         health.add_strike(self._random, now)
         reason = f"{health.failures} calls in a row failed: {failure.name.lower()}"
-        return [*self.eject(member, reason, now), *self._prober.probe(member, now, charged=True)]
+        return [*self.eject(member, reason, now), *self._prober.probe(member, now)]
 
     def reached_quorum(self, member: Member, sent_at: float, now: float) -> None:
         """Restore an ejected member that has served a request which needs a quorum."""
@@ -113,7 +114,7 @@ class FailureDetector:
             seconds = now - member.waiting_since
             if seconds > member.silence_limit(silence, now):
                 actions += self.suspect(member, Trigger.SILENT, f"silent for {seconds:.2f} s", now)
-        if len(members.rotation) < len(members) and not members.latency.is_overloaded(now):
+        if len(members.rotation) < len(members) and not members.cluster.is_overloaded(now):
             actions += self._prober.probe_instead_of_calls(now)
         return actions
 
@@ -143,6 +144,9 @@ class FailureDetector:
         if probe and probe.linearizable and self._may_restore(member, schedule.sent_at, now):
             self._restore(member, now)
             return []
+        if probe and probe.linearizable and health.is_out and now >= health.hold_until:
+            self._prober.found_slow(member, now)
+            return []
         return self._prober.found_healthy(member, now)
 
     def checked(self, member: Member, report: Health, sent_at: float, now: float) -> list[Action]:
@@ -156,7 +160,7 @@ class FailureDetector:
             return self._found_unhealthy(member, report, self._problem(report, now), now)
         if report.has_leader:
             member.on_quorum_response(sent_at, now)
-            self._members.latency.set(self._members.quorum_latency(sent_at, now), now)
+            self._members.budget.responded(self._members.quorum_latency(sent_at, now), now)
             member.health.clear_open_failures()
             self.reached_quorum(member, sent_at, now)
         return []

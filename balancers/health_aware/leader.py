@@ -31,7 +31,7 @@ from math import inf
 from random import Random
 
 from ..api import Endpoint, FindLeader, LeaderFound, RequestAwareAction, ResponseHeader
-from ..timing import MEMORY_SECONDS, Estimate, overdue_after
+from ..timing import MEMORY_SECONDS, SLOWDOWN_MULTIPLE, Estimate, overdue_after
 from .health import OUT
 from .members import Member, Members
 from .options import (
@@ -42,7 +42,6 @@ from .options import (
     MIN_SLOW_WRITE_SECONDS,
     ROUNDING_SECONDS,
     SHARE_STEP,
-    SLOWDOWN_MULTIPLE,
     SPILL_SECONDS,
     HealthAwareOptions,
 )
@@ -122,6 +121,8 @@ class LeaderTracker:
         seconds, write = member.latency.late_after(now), self._last_write
         if now < write.expires_at and SLOWDOWN_MULTIPLE * write.seconds > seconds:
             seconds = SLOWDOWN_MULTIPLE * write.seconds
+        if self._members.cluster.is_overloaded(now):
+            seconds = self._members.cluster.overdue_after(seconds, now)
         self.awaited_at, self.doubt_at = now, now + seconds
 
     def request_ended(self, sent_at: float) -> bool:

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from math import inf
 
 from ..api import Endpoint, EndpointsChanged, PickInfo, RequestKind
-from ..timing import ClusterLatency, overdue_after
+from ..budget import Budget
+from ..timing import overdue_after
 from .health import MemberHealth
 from .latency import Latencies
 from .options import LOW_BANDWIDTH_SECONDS, MIN_LATE_SECONDS, HealthAwareOptions
@@ -163,7 +164,7 @@ class Member:
 class Members:
     """All members, and the pools of those that are eligible."""
 
-    def __init__(self, options: HealthAwareOptions) -> None:
+    def __init__(self, options: HealthAwareOptions, budget: Budget) -> None:
         self._options = options
         self.by_endpoint: dict[Endpoint, Member] = {}
         self.rotation: list[Member] = []
@@ -174,7 +175,8 @@ class Members:
         """The pool of last resort. Invariant: all of its members are connected."""
         self.version = 0
         """The number of times that the pools were rebuilt."""
-        self.latency = ClusterLatency(options.silence)
+        self.budget = budget
+        self.cluster = budget.cluster
 
     def __iter__(self) -> Iterator[Member]:
         return iter(self.by_endpoint.values())
@@ -215,7 +217,7 @@ class Members:
 
     def silence(self, now: float) -> float:
         """Return the base silence limit in seconds."""
-        return self.latency.overdue_after(self._options.silence, now)
+        return self.cluster.overdue_after(self._options.silence, now)
 
     def search_interval(self, now: float) -> float:
         """Return the silence limit for a search, which has to leave time for the waiting calls."""

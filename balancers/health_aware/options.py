@@ -11,8 +11,6 @@ from ..api import MonotonicReads, Omitted
 
 # Latency
 
-SLOWDOWN_MULTIPLE: Final = 2
-"""The tolerance for a latency that already reflects a slowdown. More would delay failover."""
 MIN_LATE_SECONDS: Final = 0.03
 """A member counts as late after this long without a response, or longer if it is usually slow.
 Lateness only diverts the next requests, so a false alarm costs little."""
@@ -61,6 +59,8 @@ ELECTION_SECONDS: Final = 1.5
 """The mean time until a new leader is elected, with etcd's defaults."""
 CHECK_SECONDS: Final = 20.0
 """The timeout of a quorum check. An overloaded member also has to process the abandoned ones."""
+MIN_FREE_CHECKS: Final = 3
+"""The checks in flight that the budget never denies, because first attempts wait for them."""
 LOOKUP_TIMEOUT_FACTOR: Final = 3.0
 """A leader lookup or a candidate may take this multiple of ``probe_timeout``, which outlasts an
 election."""
@@ -73,8 +73,7 @@ GRACE_SECONDS: Final = 0.1
 MAX_MILD_BACKOFF: Final = 1.5
 """The most by which stream checks slow down while the members are still usable."""
 QUICK_CANDIDATES: Final = 6
-"""The number of candidates before the backoff. If a load balancer chooses among three members at
-random, all of them land on the faulty one in 1 of 729 cases."""
+"""The number of candidates before the backoff, which the budget's overdraft covers."""
 REDIAL_GROWTH: Final = 1.5
 """The factor by which the delay of each further candidate grows."""
 CANDIDATE_SPACING: Final = 8

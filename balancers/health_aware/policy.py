@@ -38,6 +38,7 @@ from ..api import (
     StreamsChanged,
     TimerFired,
 )
+from ..budget import Budget
 from ..timing import SAMPLE_SECONDS
 from .detector import FailureDetector
 from .health import OUT, Trigger
@@ -62,7 +63,7 @@ class Policy:
         self._may_publish = may_publish
         self._is_leader_aware = options.leader_aware
         self._stream_check_seconds = float(options.stream_check_interval)
-        self.members = members = Members(options)
+        self.members = members = Members(options, Budget(random.random, options.silence))
         self._startup = Startup(random, options, members)
         self._prober = prober = Prober(random, options, members)
         self._detector = detector = FailureDetector(random, options, members, prober)
@@ -126,7 +127,7 @@ class Policy:
                     actions = self._redialer.step(now)
             case CallOverdue(endpoint, is_bulky) if member := known.get(endpoint):
                 actions += self._startup.request_stalled(now)
-                if is_bulky and not self.members.latency.is_overloaded(now):
+                if is_bulky and not self.members.cluster.is_overloaded(now):
                     self._redialer.replace(member, now)
                 actions += self._stream_checks.call_overdue(member, now)
             case EndpointsChanged():
@@ -250,7 +251,7 @@ class Policy:
         member.on_success(now)
         if now - member.latency.by_kind[kind].measured_at >= SAMPLE_SECONDS:
             self._sample(member, outcome, now)
-        self._prober.budget.earn()
+        members.cluster.reached(now - seconds)
         actions: list[RequestAwareAction] = []
         if kind is not RequestKind.SERIALIZABLE_READ:
             health = member.health
@@ -277,8 +278,7 @@ class Policy:
         return [*actions, *self._timer(now)] if actions else ()
 
     def _publish(self, kind: RequestKind, now: float) -> None:
-        # The probe budget has to count every success until it is full
-        if self.pickers.is_due(kind, now) and not self._prober.budget.spent and self._may_publish():
+        if self.pickers.is_due(kind, now) and self._may_publish():
             self.pickers.publish(kind, now)
 
     def _sample(self, member: Member, outcome: DoneInfo, now: float) -> None:
@@ -288,7 +288,7 @@ class Policy:
         if member.latency.measure(request, seconds, now):
             self._selector.reconsider(request.kind)
         if request.is_small:
-            self.members.latency.set(seconds, now)
+            self.members.budget.responded(seconds, now)
             if request.kind is RequestKind.WRITE:
                 self._leader.measure_write(member, seconds, now)
 

@@ -1,12 +1,10 @@
-"""The schedule and the budget of probes.
+"""The schedule of probes.
 
 An ejected member is probed about as often as it would receive calls. By default, a client that
 makes no calls probes the others half as often, because idle fleets are large.
 
 If almost nothing succeeds, the cause is an overload or the client itself, and probes would prolong
-it. Routine probes are therefore postponed while responses are slow. Timed-out calls and probes
-drain a budget that responses refill. While the budget is exhausted, one member is probed per
-``probe_interval``, and each member is probed once when it is ejected.
+it. Probes are therefore postponed while responses are slow, and the budget has to allow them.
 """
 
 from __future__ import annotations
@@ -16,7 +14,7 @@ from math import inf
 from random import Random
 
 from ..api import Action, Connect, Disconnect, Drain, Health, Probe
-from ..budget import Budget
+from ..budget import EARNED_PER_RESPONSE, Work
 from .members import Member, Members
 from .options import (
     DEFAULT_PROBE_SECONDS,
@@ -45,6 +43,8 @@ class Schedule:
     new_connection_works: bool = False
     """Whether the member responded on a new connection but not on the existing one."""
     is_postponed: bool = False
+    owed_responses: int = 0
+    """The responses of other members that must come before calls trigger the next probe."""
 
 
 class Prober:
@@ -55,9 +55,6 @@ class Prober:
         self._options = options
         self._members = members
         self.schedules: dict[Member, Schedule] = {}
-        self.budget = Budget()
-        self._no_probes_until = -inf
-        """When the next probe may be sent despite an exhausted budget."""
 
     @property
     def due_at(self) -> float:
@@ -91,9 +88,7 @@ class Prober:
 
     # Sending probes
 
-    def probe(
-        self, member: Member, now: float, *, fresh: bool = False, charged: bool = False
-    ) -> list[Action]:
+    def probe(self, member: Member, now: float, *, fresh: bool = False) -> list[Action]:
         """Probe a member unless a probe is pending. A suspect member gets a linearizable read."""
         schedule, health = self.schedules[member], member.health
         if not health.is_connected:
@@ -101,9 +96,13 @@ class Prober:
         if now < schedule.lost_at:  # pending, possibly on an earlier connection
             schedule.probe_at, schedule.probe_from = schedule.lost_at, inf
             return []
-        if not charged and self.budget.exhausted and not self._claim_free_probe(member, now):
+        if schedule.failed_probes and now < schedule.probe_from < inf:  # failures add no probes
             return []
-        timeout = self._members.latency.overdue_after(self._options.probe_timeout, now)
+        timeout = self._members.cluster.overdue_after(self._options.probe_timeout, now)
+        if not self._may_probe(member, timeout, now):
+            self._postpone(member, now)
+            return []
+        fresh = fresh and self._may_connect(member, now)
         is_silent = now - member.waiting_since > member.silence_limit(
             self._members.silence(now), now
         )
@@ -116,32 +115,45 @@ class Prober:
         schedule.probe_at, schedule.probe_from = schedule.lost_at, inf
         return [schedule.pending]
 
+    def _may_probe(self, member: Member, timeout: float, now: float) -> bool:
+        """Decide whether to send a probe. Each member gets one per round, whatever happens."""
+        schedule, members = self.schedules[member], self._members
+        last_at = max(schedule.sent_at, schedule.full_probe_at)
+        if now >= last_at + len(members) * self._options.probe_interval:
+            return True
+        since = min(now - timeout, member.health.ejected_at if schedule.failed_probes else inf)
+        if members.budget.is_exhausted and not members.cluster.has_overtaken(since):
+            return False  # the rounds are trials enough
+        return members.budget.allows(Work.PROBE, since, now)
+
+    def _may_connect(self, member: Member, now: float) -> bool:
+        """Decide whether a probe gets a new connection."""
+        members, sent_at = self._members, self.schedules[member].sent_at
+        if members.cluster.is_overloaded(now):
+            return False
+        return members.budget.allows(Work.CONNECTION, sent_at, now, is_draw=len(members) == 1)
+
+    def _is_idle(self, now: float) -> bool:
+        return all(each.picked_at + self._options.probe_interval < now for each in self._members)
+
     def probe_later(self, member: Member, now: float) -> None:
         """Let a write in flight stand in for the first probe, which would burden a busy leader."""
         schedule = self.schedules[member]
         schedule.probe_at = min(schedule.probe_at, now + self._options.probe_timeout)
 
-    def _claim_free_probe(self, member: Member, now: float) -> bool:
-        """Claim the one probe per interval that needs no budget, or else postpone the probe."""
+    def _postpone(self, member: Member, now: float) -> None:
+        """Ask the budget again later, or when calls to other members succeed."""
         schedule = self.schedules[member]
-        if schedule.probe_at <= now and self._no_probes_until <= now:
-            self._no_probes_until = now + self._jittered(self._options.probe_interval)
-            return True
-        # Randomized, because the first member that is due claims the probe
-        turn = self._no_probes_until + self._options.reprobe_first * self._random.random()
-        schedule.probe_at = max(schedule.probe_at, turn)
+        schedule.probe_at = now + self._jittered(self._options.reprobe_max)
         if member.health.is_out:
             schedule.probe_from = min(schedule.probe_from, now)
-        return False
 
     def probe_due(self, now: float) -> list[Action]:
         """Send the probes that are due, or postpone them."""
         actions: list[Action] = []
         interval, members = self._options.probe_interval, self._members
-        is_overloaded = members.latency.is_overloaded(now)
-        is_idle = interval is DEFAULT_PROBE_SECONDS and all(
-            e.picked_at + interval < now for e in members
-        )
+        is_overloaded = members.cluster.is_overloaded(now)
+        is_idle = interval is DEFAULT_PROBE_SECONDS and self._is_idle(now)
         for member, schedule in self.schedules.items():
             if schedule.probe_at > now:
                 continue
@@ -165,16 +177,20 @@ class Prober:
         """
         actions: list[Action] = []
         for member, schedule in self.schedules.items():
-            if schedule.probe_from <= now and self._random.random() * len(self.schedules) < 1.0:
-                actions += self._probe_again(member, now, charged=True)
+            if schedule.owed_responses:
+                schedule.owed_responses -= 1
+            elif schedule.probe_from <= now and self._random.random() * len(self.schedules) < 1.0:
+                actions += self._probe_again(member, now)
         return actions
 
-    def _probe_again(self, member: Member, now: float, *, charged: bool = False) -> list[Action]:
+    def _probe_again(self, member: Member, now: float) -> list[Action]:
         """Probe a member again, on a new connection every other time if it is unresponsive."""
         schedule, report = self.schedules[member], member.health.report
-        is_odd = schedule.failed_probes % 2 == 1 and not schedule.new_connection_works
-        has_failed = report is not None and not report.serving
-        return self.probe(member, now, fresh=is_odd and has_failed, charged=charged)
+        if report is None or report.serving or schedule.new_connection_works:
+            return self.probe(member, now)
+        # A silent member may only be busy, so a connection in use first gets a long probe
+        is_first_turn = report.answered or self._is_idle(now)
+        return self.probe(member, now, fresh=schedule.failed_probes % 2 == is_first_turn)
 
     # Results
 
@@ -186,9 +202,9 @@ class Prober:
             return []
         schedule.is_postponed = False
         if report.serving:
-            self.budget.earn(1.0)
-        elif not report.answered:
-            self.budget.spend()
+            self._members.cluster.reached(schedule.sent_at)
+            if not self._members.cluster.is_overloaded(now):
+                self._members.budget.refill()
         if probe is not None and probe.fresh_connection:
             schedule.new_connection_works = report.serving
             if report.serving:
@@ -205,7 +221,8 @@ class Prober:
     def found_healthy(self, member: Member, now: float) -> list[Action]:
         """Schedule the next probe. A member that is still ejected needs a linearizable one."""
         schedule, health = self.schedules[member], member.health
-        schedule.failed_probes, schedule.new_connection_works = 0, False
+        schedule.failed_probes = schedule.owed_responses = 0
+        schedule.new_connection_works = False
         if not health.is_out:
             schedule.probe_at = now + self._jittered(self._options.probe_interval)
         elif now < health.hold_until:
@@ -213,6 +230,13 @@ class Prober:
         else:
             return self.probe(member, now)
         return []
+
+    def found_slow(self, member: Member, now: float) -> None:
+        """Pause the probes of a member that passed too late, as a fleet's would keep it busy."""
+        schedule = self.schedules[member]
+        schedule.new_connection_works = False
+        schedule.owed_responses, schedule.probe_from = round(1 / EARNED_PER_RESPONSE), now
+        schedule.probe_at = now + self._jittered(self._options.probe_interval)
 
     def found_unhealthy(self, member: Member, report: Health, now: float) -> list[Action]:
         """Schedule the next probe, or reconnect if the member responds only on new connections."""

@@ -14,7 +14,8 @@ Rule 3: waiting. A check has a long timeout instead of a backoff. That limits th
 and the member responds as soon as it recovers.
 
 Rule 4: overload. A late response shows that the members are slow rather than silent. Until a fast
-one arrives, the search widens only after that much time.
+one arrives, the search widens only after that much time. Once a majority is silent, the budget has
+to allow each further check.
 """
 
 from __future__ import annotations
@@ -24,14 +25,15 @@ from math import inf
 from random import Random
 
 from ..api import CheckQuorum, Health, RequestAwareAction, WakeCalls
-from ..timing import MEMORY_SECONDS, Estimate
+from ..budget import Work
+from ..timing import MAX_MEMORY_SECONDS, SLOWDOWN_MULTIPLE, Estimate
 from .members import Member, Members
 from .options import (
     CHECK_SECONDS,
     JITTER,
     LOOKUP_TIMEOUT_FACTOR,
+    MIN_FREE_CHECKS,
     RECHECK_SECONDS,
-    SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
 
@@ -57,7 +59,7 @@ class QuorumSearch:
         """When the next step is allowed, or ``inf`` if no search is in progress."""
         self._started_at = inf
         self._steps = 0
-        self._latency = Estimate(MEMORY_SECONDS)
+        self._latency = Estimate(MAX_MEMORY_SECONDS)
 
     def members_changed(self) -> None:
         self._checks = {each: self._checks.get(each) or _Check() for each in self._members}
@@ -71,7 +73,7 @@ class QuorumSearch:
 
     def timeout(self, now: float) -> float:
         """Return the seconds that a leader lookup or a candidate connection may take."""
-        return self._members.latency.overdue_after(
+        return self._members.cluster.overdue_after(
             LOOKUP_TIMEOUT_FACTOR * self._options.probe_timeout, now
         )
 
@@ -111,11 +113,18 @@ class QuorumSearch:
         self._started_at = min(self._started_at, now)
         self._steps += 1
         interval = (4 if self._steps == 2 else 2) * self._options.silence
-        slowdown = SLOWDOWN_MULTIPLE * min(self._latency.get(now), self._members.latency.get(now))
+        slowdown = SLOWDOWN_MULTIPLE * min(
+            self._latency.get(now), self._members.cluster.latency(now)
+        )
         delay = max(interval, self._members.search_interval(now), slowdown)
         self.due_at = now + self._jittered(delay)
         idle = [each for each in self._members.fallback if self._checks[each].lost_at <= now]
         if not idle:
+            return []
+        budget, size = self._members.budget, len(self._members.fallback)
+        if size - len(idle) < max(size // 2 + 1, MIN_FREE_CHECKS):
+            budget.spend(Work.CHECK, now)
+        elif not budget.allows(Work.CHECK, self._started_at, now):
             return []
         self._random.shuffle(idle)
         return self.check(min(idle, key=lambda each: self._rank(each, leader, now)), now)

@@ -5,7 +5,7 @@ The driver switches to the first that passes a quorum check. If an existing conn
 quorum first, the candidates are closed.
 
 Rule 2: pace. A candidate may land on the same member, so the first few follow each other quickly.
-Later ones are rarer and wait longer, especially while members accept them. A candidate that has
+Later ones are rarer and wait longer, and the budget has to allow each. A candidate that has
 reached another member gets the time for an election before the next one, so that an election does
 not cause a reconnect storm. For the same reason, each further connected member slows the pace.
 
@@ -24,6 +24,7 @@ from math import inf
 from random import Random
 
 from ..api import CloseCandidates, OpenCandidate, RequestAwareAction
+from ..budget import Work
 from ..timing import MEMORY_SECONDS
 from .members import Member, Members
 from .options import (
@@ -63,7 +64,8 @@ class Redialer:
         self.due_at = inf
         """When the next candidate is allowed."""
         self._started_at = inf
-        self._opened = self._accepted = 0
+        self._opened = 0
+        self._opened_at = -inf
         self._reached: set[int] = set()
         """The IDs of the members that the candidates have reached."""
         self._left_id, self._left_at = 0, -inf
@@ -80,7 +82,7 @@ class Redialer:
         self, member: Member, sent_at: float, now: float, *, is_bulky: bool
     ) -> None:
         """Apply rule 4, unless the client has moved since or the cluster may be overloaded."""
-        is_prompt = self._members.latency.was_prompt_since(sent_at - MEMORY_SECONDS)
+        is_prompt = self._members.cluster.was_prompt_since(sent_at - MEMORY_SECONDS)
         if sent_at > self._left_at and (is_bulky or is_prompt):
             self.replace(member, now)
 
@@ -93,7 +95,7 @@ class Redialer:
 
     def _begin(self, started_at: float, due_at: float) -> None:
         self.state, self._started_at, self.due_at = RedialState.SEARCHING, started_at, due_at
-        self._opened = self._accepted = 0
+        self._opened, self._opened_at = 0, started_at
         self._reached.clear()
 
     def _stop_replacing(self) -> None:
@@ -109,7 +111,8 @@ class Redialer:
         if (connected := self._count_members()) > 1:
             self._stop_replacing()
         spacing = self._options.silence * CANDIDATE_SPACING ** (connected - 1)
-        interval = max(members.search_interval(now), min(spacing, self._options.probe_interval))
+        spacing = min(spacing, self._options.probe_interval if members.fallback else timeout)
+        interval = max(members.search_interval(now), spacing)
         has_lapsed = now > self.due_at + timeout
         if self.state is RedialState.IDLE or has_lapsed:
             started_at = min(now, *(self._search.pending_since(each, now) for each in pool))
@@ -122,19 +125,16 @@ class Redialer:
         if self.state is RedialState.REPLACING and self._opened >= QUICK_CANDIDATES:
             self._stop_replacing()
             return self.confirm(max(each.confirmed_at for each in pool))
-        self._opened += 1
+        if not members.budget.allows(Work.CONNECTION, self._opened_at, now, is_draw=connected == 1):
+            self.due_at = now + members.search_interval(now)
+            return []
+        self._opened, self._opened_at = self._opened + 1, now
         member = pool[self._opened % len(pool)]
-        delay = max(
-            interval,
-            self._backoff(self._opened, self._options.probe_timeout),
-            self._backoff(self._accepted, self._options.probe_interval),
-        )
+        growth = REDIAL_GROWTH ** min(max(self._opened - QUICK_CANDIDATES, 0), 30)
+        limit = self._options.probe_interval if self._reached else self._options.probe_timeout
+        delay = max(interval, min(self._options.silence * growth, limit))
         self.due_at = now + delay * self._random.uniform(1.0 - JITTER, 1.0)
         return [OpenCandidate(member.endpoint, max(timeout, QUICK_CANDIDATES * delay))]
-
-    def _backoff(self, candidates: int, max_seconds: float) -> float:
-        growth = REDIAL_GROWTH ** min(max(candidates - QUICK_CANDIDATES, 0), 30)
-        return min(self._options.silence * growth, max_seconds)
 
     def candidate_connected(
         self, member: Member, member_id: int, now: float
@@ -144,7 +144,6 @@ class Redialer:
             return [CloseCandidates(member.endpoint)]
         known = (self._reached | {member.member_id}) - {0}  # a new client knows no member
         self._reached.add(member_id)
-        self._accepted += 1
         if known and member_id not in known:
             self.due_at = max(self.due_at, now + ELECTION_SECONDS)
         return []

@@ -28,8 +28,9 @@ from ..api import (
     RequestAwareAction,
     RequestAwareEvent,
 )
+from ..timing import SLOWDOWN_MULTIPLE
 from .members import Members
-from .options import HANDSHAKE_SECONDS, POSTPONE_SECONDS, SLOWDOWN_MULTIPLE, HealthAwareOptions
+from .options import HANDSHAKE_SECONDS, POSTPONE_SECONDS, HealthAwareOptions
 
 
 class Phase(Enum):

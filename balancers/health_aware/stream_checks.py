@@ -26,7 +26,8 @@ from math import inf
 from random import Random
 
 from ..api import Drain, RequestAwareAction
-from ..timing import LATENCY_MULTIPLE, MEMORY_SECONDS, Estimate, overdue_after
+from ..budget import Work
+from ..timing import LATENCY_MULTIPLE, MEMORY_SECONDS, SLOWDOWN_MULTIPLE, Estimate, overdue_after
 from .detector import FailureDetector
 from .members import Member, Members
 from .options import (
@@ -35,7 +36,6 @@ from .options import (
     JITTER,
     MAX_MILD_BACKOFF,
     QUORUM_CHECK_SECONDS,
-    SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
 from .probes import Prober
@@ -94,12 +94,20 @@ class StreamChecks:
 
     def call_overdue(self, member: Member, now: float) -> list[RequestAwareAction]:
         """Check a member, unless it has just reached a quorum, or the call is retried anyway."""
-        has_peer = not all(each is member or each.is_late(now) for each in self._members.rotation)
-        is_retried = has_peer and (member.health.is_out or member.last_request.is_small)
+        members = self._members
+        has_peer = not all(each is member or each.is_late(now) for each in members.rotation)
+        may_retry = has_peer and not members.budget.is_exhausted
+        is_retried = may_retry and (member.health.is_out or member.last_request.is_small)
         is_recent = now < member.quorum_response_at + self._options.probe_timeout
         if self._host or (is_retried and not member.streams) or is_recent:
             return []
-        return self._start(member, now, is_routine=False) if member.health.is_connected else []
+        if not member.health.is_connected:
+            return []
+        since = min(member.waiting_since, now - members.cluster.suspect_after(0.0, now))
+        if not members.budget.allows(Work.CHECK, since, now, is_draw=len(members) == 1):
+            return []
+        member.on_check(now - self._options.silence)  # an overdue stream is no pick
+        return self._start(member, now, is_routine=False)
 
     def advance(self, now: float) -> list[RequestAwareAction]:
         """Take the next step after a timer or any other event."""
@@ -156,7 +164,7 @@ class StreamChecks:
 
     def _start(self, host: Member, now: float, *, is_routine: bool) -> list[RequestAwareAction]:
         if now >= self._latency.expires_at:  # the first check must not count alone
-            self._latency.sustain(self._members.latency.get(now), now)
+            self._latency.sustain(self._members.cluster.latency(now), now)
         actions = self._search.check(host, now)
         self._host, self._started_at = host, self._search.pending_since(host, now)
         self.due_at = self._suspect_at = max(self._started_at + self._overdue_after(now), now)

@@ -9,16 +9,17 @@ from math import inf
 from typing import Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
+from ...balancers.budget import Budget, Work
 from ...protos.errors import AUTH_NOT_ENABLED, Code
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
 from ..runtime.dispatcher import MIN_WAIT_SECONDS, Dispatcher
-from ..runtime.flow import Flow, Send, Sleep, Step, Stub, wrap_steps
+from ..runtime.flow import AttemptFailed, Flow, Send, Sleep, Step, Stub, wrap_steps
 from ..runtime.shared_work import shared_work
 from .detachable import Detachable
-from .session import READ_INTERVAL_SECONDS, Attempt, Session
+from .session import OVERDUE_SECONDS, READ_INTERVAL_SECONDS, Attempt, Session
 from .sources import Password, PreissuedToken, Source
 from .token import MAX_REJECTION_SECONDS, Token
 
@@ -26,7 +27,11 @@ Invoke: TypeAlias = Callable[[Rpc[Any, Any], Any, float | None], Flow[Any]]
 """Sends a request through the interceptor chain, with a timeout in seconds."""
 
 LOGIN_SECONDS: Final = 8.0
-"""The minimum timeout of a login. It outlasts etcd's own limit for a proposal."""
+"""The minimum time for which a login is retried. It outlasts etcd's own limit for a proposal."""
+RESPONSE_SECONDS: Final = 60.0
+"""The minimum timeout of its request, which may have to wait for a whole fleet's passwords."""
+RECHECK_SECONDS: Final = 0.25
+"""The interval at which the waiting calls reconsider an overdue login."""
 CHECK_WAIT_SECONDS: Final = 0.5
 """The time for which the client's own checks wait for a login."""
 MIN_VALID_SECONDS: Final = 1.0
@@ -53,8 +58,10 @@ def is_login_failure(error: Exception) -> bool:
 class Login:
     """The token that a client's calls, streams and checks share."""
 
-    def __init__(self, source: Source, dispatcher: Dispatcher) -> None:
+    def __init__(self, source: Source, dispatcher: Dispatcher, budget: Budget) -> None:
         self.source = source
+        self._budget = budget
+        self._logged_in_on: set[str] = set()
         self.username = source.username if isinstance(source, Password) else None
         """The user of the password, or None for a pre-issued token."""
         self.session = Session(can_rotate=source.is_external)
@@ -62,6 +69,8 @@ class Login:
         self._clock = dispatcher.clock
         self._spare: WeakKeyDictionary[Stub, tuple[Any, float]] = WeakKeyDictionary()
         """The response and end time of each :meth:`log_in_on`, until the session adopts it."""
+        self.is_stuck: Callable[[Stub, float], bool] = lambda *_: False
+        """Gets an overdue login's connection and send time. The channel's checks set it."""
 
     def bind(self, invoke: Invoke) -> None:
         """Set the sender of internal calls, whose chain needs this object first."""
@@ -98,19 +107,14 @@ class Login:
         """Start or join a login, and wait for its end. Raise its error if that ends the call."""
         session, source, now = self.session, self.source, self._clock()
         has_time = deadline - now >= MIN_WAIT_SECONDS
-        own = session.begin_for_call(now) if has_time else None
+        own = session.begin_for_call(now, self._stuck_attempt(now)) if has_time else None
         attempt = own or session.attempt
-        try:
-            if own and source.is_external:  # the application's function may block
-                self._work(own, invoke, deadline - now).detach()
-            elif own:
-                with shared_work(partial(self._end, own, None)):
-                    yield from self._work(own, invoke, deadline - now).run_until(deadline)
-            has_ended = has_time and (yield from self._await(attempt, deadline))
-        finally:
-            if own and session.attempt is own:
-                session.call_ended(own)
-                self._dispatcher.announce()
+        if own and source.is_external:  # the application's function may block
+            self._work(own, invoke, deadline - now).detach()
+        elif own:
+            with shared_work(partial(self._end, own, None)):
+                yield from self._work(own, invoke, deadline - now).run_until(deadline)
+        has_ended = has_time and (yield from self._await(attempt, deadline))
         self._dispatcher.check_open()
         if not has_ended:
             if rotation := session.rotation:
@@ -125,19 +129,24 @@ class Login:
         if own and error is not None:
             raise error
 
+    def _stuck_attempt(self, now: float) -> Attempt | None:
+        attempt = self.session.attempt
+        if attempt and attempt.connection and now >= attempt.overdue_at:
+            return attempt if self.is_stuck(attempt.connection, attempt.sent_at) else None
+        return None
+
     def _await(self, attempt: Attempt | None, deadline: float) -> Flow[bool]:
-        """Wait until a login has ended or may be replaced. Return False at the deadline."""
+        """Wait until a login has ended or may be stuck. Return False at the deadline."""
         if attempt is None:
             return True
-        session, overdue_at = self.session, attempt.overdue_at
+        session, now = self.session, self._clock()
+        until = max(min(attempt.overdue_at, now + OVERDUE_SECONDS), now + RECHECK_SECONDS)
 
-        def has_changed() -> object:
-            return (
-                session.token or session.attempt is not attempt or attempt.overdue_at < overdue_at
-            )
+        def has_ended() -> object:
+            return session.token or session.attempt is not attempt
 
-        is_changed = yield from self._dispatcher.wait_for(has_changed, min(deadline, overdue_at))
-        return is_changed or overdue_at < deadline
+        is_over = yield from self._dispatcher.wait_for(has_ended, min(deadline, until))
+        return is_over or until < deadline
 
     # For the client's own checks. etcd logs a warning for each invalid token.
 
@@ -160,8 +169,18 @@ class Login:
                 yield from self._dispatcher.wait_for(lambda: not self.session.attempt, until)
 
     def log_in_on(self, connection: Stub, seconds: float) -> Flow[AuthenticateResponse]:
-        """Send the password on a connection that the balancer cannot pick yet."""
+        """Send the password on a connection that the balancer cannot pick yet.
+
+        An endpoint may get a new connection several times per second, so the budget has to allow
+        all but its first login.
+        """
         assert isinstance(self.source, Password)
+        while connection.url in self._logged_in_on:
+            if self._budget.allows_trial(Work.LOGIN, self._clock(), is_draw=True):
+                break
+            yield Sleep(RECHECK_SECONDS)
+            self._dispatcher.check_open()
+        self._logged_in_on.add(connection.url)
         password = yield from self.source.read()
         request = AuthenticateRequest(name=self.source.username, password=password)
         step = Send(connection, AUTH_AUTHENTICATE, request, seconds, None)
@@ -198,27 +217,33 @@ class Login:
         if isinstance(self.source, PreissuedToken):
             return self.source.accept(secret, self._clock(), may_retry=attempt.is_for_call)
         request = AuthenticateRequest(name=self.source.username, password=secret)
-        self.session.sent(attempt, self._clock())
-        if attempt.has_outlived_call:
-            self._dispatcher.announce()
         try:
             self.session.check_password(secret, self._clock())
-            reply = yield from wrap_steps(invoke(AUTH_AUTHENTICATE, request, seconds), self._reuse)
+            flow = invoke(AUTH_AUTHENTICATE, request, seconds)
+            reply = yield from wrap_steps(flow, partial(self._execute, attempt))
         except CallError as error:
             if error.text == AUTH_NOT_ENABLED.text:
                 return Token.of("", self._clock())
             if isinstance(error, Unauthenticated):
                 self.session.reject_password(secret, error, self._clock())
             raise
-        return Token.of(reply.token, self._clock())
+        now = self._clock()
+        return Token.of(reply.token, now, max(now - attempt.sent_at, 0.0))
 
-    def _reuse(self, step: Step) -> Flow[Any]:
-        """Skip a login on a connection whose check has just made one."""
-        if type(step) is Send and step.rpc is AUTH_AUTHENTICATE:
-            response, ended_at = self._spare.pop(step.subchannel, (None, -inf))
-            if self._clock() - ended_at < REUSE_SECONDS:
-                return response
-        return (yield step)
+    def _execute(self, attempt: Attempt, step: Step) -> Flow[Any]:
+        """Send a login's request, unless a check has just logged in on that connection."""
+        if type(step) is not Send or step.rpc is not AUTH_AUTHENTICATE:
+            return (yield step)
+        response, ended_at = self._spare.pop(step.subchannel, (None, -inf))
+        if self._clock() - ended_at < REUSE_SECONDS:
+            return response
+        attempt.connection, attempt.sent_at = step.subchannel, self._clock()
+        seconds = step.timeout_seconds and max(step.timeout_seconds, RESPONSE_SECONDS)
+        try:
+            return (yield step._replace(timeout_seconds=seconds))
+        except AttemptFailed:
+            attempt.sent_at = inf
+            raise
 
     def _end(self, attempt: Attempt, outcome: Token | BaseException | None) -> None:
         self.session.end(attempt, outcome)

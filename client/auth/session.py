@@ -4,8 +4,8 @@ A *login* gets a token, with an Authenticate RPC or from the application. All wh
 share the current login, and it outlives the call that started it. The client logs in:
 
 1. When a call or stream needs a token and there is none. That is the case at first, after a member
-   has rejected the token, and, with a password, after the cluster ID has changed. If a login stays
-   slow after its call has ended, a waiting call starts another, and the first token serves.
+   has rejected the token, and, with a password, after the cluster ID has changed. If a login is
+   stuck (login_check.py), a waiting call starts another, and the first token serves.
 2. Once before a JWT expires, at the next *check*: a request that the client sends by itself, such
    as a health probe. Calls keep the old token meanwhile. Without checks, case 1 applies later.
 3. When a check has no token that its member accepts, because an idle client makes no calls. This
@@ -26,7 +26,7 @@ from typing import Final
 
 from ... import environment
 from ..errors import Unauthenticated
-from ..runtime.dispatcher import MIN_WAIT_SECONDS
+from ..runtime.flow import Stub
 from .token import Token
 
 RENEW_AHEAD_SECONDS: Final = 60.0
@@ -42,8 +42,7 @@ BACKOFF_SHARE: Final = 0.1
 """The backoff grows by this share of the problem's age, so it stays a small part of the TTL of any
 lease that is still alive."""
 OVERDUE_SECONDS: Final = 1.0
-"""The age at which a login without its call may be waiting for a hung member. It doubles for each
-successor, because the cluster may also be short of CPU time."""
+"""The age from which the calls that wait for a login ask whether it is stuck."""
 IDLE_FACTOR: Final = 10
 """The factor for the backoff of a login that no call waits for."""
 
@@ -67,16 +66,14 @@ class Attempt:
 
     started_at: float
     is_for_call: bool
-    overdue_after: float = OVERDUE_SECONDS
     sent_at: float = inf
-    """When the password had been read. The application's function must not run twice at once."""
-    has_outlived_call: bool = False
+    """When its latest request was sent, while that is in flight."""
+    connection: Stub | None = None
     failure: BaseException | None = None
 
     @property
     def overdue_at(self) -> float:
-        """When a waiting call may start another login."""
-        return self.sent_at + self.overdue_after if self.has_outlived_call else inf
+        return self.sent_at + OVERDUE_SECONDS
 
 
 @dataclass(frozen=True)
@@ -119,14 +116,12 @@ class Session:
 
     # Starting a login. Each method returns None if no new login is due.
 
-    def begin_for_call(self, now: float) -> Attempt | None:
+    def begin_for_call(self, now: float, stuck: Attempt | None = None) -> Attempt | None:
         """Apply case 1."""
         with self._lock:
-            earlier = self.attempt
-            if self.token or (earlier and earlier.overdue_at - now >= MIN_WAIT_SECONDS):
+            if self.token or self.attempt not in (None, stuck):
                 return None
-            seconds = 2 * earlier.overdue_after if earlier else OVERDUE_SECONDS
-            self.attempt = Attempt(now, is_for_call=True, overdue_after=seconds)
+            self.attempt = Attempt(now, is_for_call=True)
             return self.attempt
 
     def begin_before_expiry(self, seconds_left: float, now: float) -> Attempt | None:
@@ -171,14 +166,6 @@ class Session:
         return self._last_try_at + factor * min(seconds, MAX_BACKOFF_SECONDS)
 
     # Results
-
-    def sent(self, attempt: Attempt, now: float) -> None:
-        """Record that a login has its password, and now waits for the cluster."""
-        attempt.sent_at = now
-
-    def call_ended(self, attempt: Attempt) -> None:
-        """Record that the call which started a login no longer waits for it."""
-        attempt.has_outlived_call = True
 
     def reject_password(self, password: str, error: Unauthenticated, now: float) -> None:
         """Record that a password is wrong."""

@@ -20,7 +20,8 @@ from ..tokens import SIMPLE_TOKEN, claims_of
 
 REPLICATION_SECONDS: Final = 2.0
 """The age up to which a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within
-50 ms. Busy members take longer, and every extra login would add to their load."""
+50 ms. Busy members take longer, and every extra login would add to their load. So the token of a
+slower login counts as new for as long as that login took."""
 FIRST_RESEND_SECONDS: Final = 0.01
 MAX_RESEND_SECONDS: Final = 0.5
 """The bounds of the delay before a resend, which applies from a token's second rejection onward."""
@@ -30,6 +31,8 @@ another token will not help."""
 MAX_REJECTION_GAP_SECONDS: Final = 2.5
 """The most that the time between two rejections counts toward that limit. It exceeds a stream's
 backoff, so the rest was an outage, which says nothing about the tokens."""
+MAX_LOGIN_GAP_SECONDS: Final = 0.25
+"""The most that a login counts toward that limit. A slow one says nothing about the tokens."""
 RESPONSE_SECONDS: Final = 0.3
 """The minimum time that a member gets to check the token. A wrong verdict costs only a login."""
 ROUND_TRIPS: Final = 4
@@ -52,15 +55,17 @@ class Token:
     """The time that it had left when the client received it."""
     rejected_by: WeakSet[Stub] = field(default_factory=WeakSet, repr=False)
     """The connections whose member has rejected it, or never responds to it (token_check.py)."""
+    login_seconds: float = 0.0
 
     @classmethod
-    def of(cls, text: str, issued: float) -> Token:
+    def of(cls, text: str, issued: float, login_seconds: float = 0.0) -> Token:
         """Build a token that has just arrived. Empty text means that authentication is disabled."""
         expires_at = _expiry_of(text)
         lifetime = expires_at - environment.wall_time()
         if not lifetime > 0:  # the clocks may disagree, so the server has to decide
             expires_at = lifetime = math.inf
-        return cls((("token", text),) if text else (), issued, set(), expires_at, lifetime)
+        metadata = (("token", text),) if text else ()
+        return cls(metadata, issued, set(), expires_at, lifetime, login_seconds=login_seconds)
 
     @property
     def is_simple(self) -> bool:
@@ -73,7 +78,7 @@ class Token:
 
     def may_be_unknown_to(self, endpoint: str, now: float) -> bool:
         """Return whether the token may not have replicated to this endpoint yet."""
-        is_new = now - self.issued < REPLICATION_SECONDS
+        is_new = now - self.issued < max(REPLICATION_SECONDS, self.login_seconds)
         return is_new and endpoint not in self.known_to and bool(self.metadata)
 
     @staticmethod
@@ -117,6 +122,12 @@ class TokenRejections:
         self._last_at = now
         self.count += 1
         return self._seconds < MAX_REJECTION_SECONDS
+
+    def logged_in(self, seconds: float) -> None:
+        """Record that a new token has arrived, after a wait of this long."""
+        if self._last_at is not None:
+            self._last_at += max(seconds - MAX_LOGIN_GAP_SECONDS, 0.0)
+        self.count = 0
 
     @property
     def is_persistent(self) -> bool:

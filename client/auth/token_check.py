@@ -17,6 +17,7 @@ from math import inf
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
+from ...balancers.budget import Budget, Work
 from ...protos.etcdserverpb import TxnRequest, TxnResponse
 from ...protos.rpcs import KV_TXN
 from ..error_handler.attempt_timeouts import PROXY_TRIES
@@ -54,8 +55,14 @@ class TokenChecks:
     """The checks of a client's token on its connections. Call the methods without a lock."""
 
     def __init__(
-        self, login: Login, dispatcher: Dispatcher, metadata: Metadata, on_hang: Callable[[], None]
+        self,
+        login: Login,
+        dispatcher: Dispatcher,
+        budget: Budget,
+        metadata: Metadata,
+        on_hang: Callable[[], None],
     ) -> None:
+        self._budget = budget
         self._on_hang = on_hang
         self._login = login
         self._dispatcher = dispatcher
@@ -91,7 +98,8 @@ class TokenChecks:
                 return (yield step)
             if token.metadata[0] not in (step.metadata or ()):
                 return (yield step)
-            seconds = min(RESPONSE_SECONDS, (step.timeout_seconds or inf) / 2)
+            seconds = self._budget.cluster.suspect_after(RESPONSE_SECONDS, self._clock())
+            seconds = min(seconds, (step.timeout_seconds or inf) / 2)
             outcome = yield step._replace(overdue_after=seconds)
             if type(outcome) is InFlight:
                 self.unanswered(step.subchannel)
@@ -102,10 +110,14 @@ class TokenChecks:
         return wrap_steps(flow, execute)
 
     def _start(self, connection: Stub, token: Token, *, is_awaited: bool = False) -> None:
-        is_due = self._clock() >= self._allowed_at.get(connection, -inf)
+        now = self._clock()
+        is_due = now >= self._allowed_at.get(connection, -inf)
         if connection in token.rejected_by or self._dispatcher.closed:
             return
         if not (is_due and token.is_simple):
+            return
+        waited_seconds = self._budget.cluster.suspect_after(RESPONSE_SECONDS, now)
+        if not (is_awaited or self._budget.allows(Work.CHECK, now - waited_seconds, now)):
             return
         self._allowed_at[connection] = inf
         if is_awaited:

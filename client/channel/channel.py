@@ -12,6 +12,7 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from ... import environment
 from ...balancers import api
 from ...balancers.adapter import (
     as_request_aware,
@@ -21,7 +22,8 @@ from ...balancers.adapter import (
     pickers_of,
 )
 from ...balancers.api import DoneInfo, Failure, PickInfo
-from ...balancers.timing import OVERLOAD_SECONDS, ClusterLatency
+from ...balancers.budget import Budget
+from ...balancers.timing import OVERLOAD_SECONDS
 from ..endpoints import Endpoint, configured_url
 from ..error_handler.hedge_policy import HedgePolicy
 from ..errors import ClientClosed, ClientForked
@@ -34,6 +36,7 @@ from .checks import Checks, health
 from .cluster_guard import ClusterGuard
 from .endpoint_view import ConnectivityState, EndpointView, HeldWrites, combine_views
 from .history import Change, History
+from .patience import NO_PATIENCE, Patience
 from .pool import Pool
 from .reconnect_backoff import ReconnectBackoff
 from .state_changes import StateChanges, cause_of, describe_outcome, has_changed
@@ -65,20 +68,21 @@ class Channel:
         credentials: Source | None = None,
         metadata: Metadata = (),
         has_certificate: bool = False,
+        patience: Patience = NO_PATIENCE,
     ) -> None:
         self._balancer = balancer
         self._aware = as_request_aware(balancer)
         """The balancer, behind an adapter if it is not request-aware."""
         self._pickers = pickers_of(balancer)
         self._unreported = 0
-        """The successes that a picker has taken since the last report to the hedging budget."""
+        """The successes that a picker has taken since the last report to the hedge policy."""
         self.safeguards: api.Safeguards = getattr(self._aware, "safeguards", api.Safeguards())
         self.reads_headers = is_request_aware(balancer) or cluster_id is not None
         """Whether anything needs the headers of responses."""
-        shared = getattr(balancer, "_cluster_latency", None)
-        self.latency = shared if isinstance(shared, ClusterLatency) else ClusterLatency()
-        self._measures_latency = self.latency is not shared
-        self.hedges = HedgePolicy(self.safeguards.hedge_ratio)
+        shared = getattr(balancer, "_shared_budget", None)
+        self.budget = budget = shared if isinstance(shared, Budget) else Budget(_draw)
+        self._measures_latency = budget is not shared
+        self.hedges = HedgePolicy(self.safeguards.hedge_ratio, budget)
         self._zone = zone
         self._clock = clock
         self._idle_clock = idle_clock or clock
@@ -90,19 +94,23 @@ class Channel:
         if credentials is not None:
             from ..auth import login
 
-            self.login = login.Login(credentials, dispatcher)
+            self.login = login.Login(credentials, dispatcher, budget)
         self.history = history = History(dispatcher, cluster_id or 0)
         history.subscribe(self._history_changed)
-        self.checks = Checks(self.login, dispatcher, history, metadata, has_certificate)
+        self.checks = Checks(
+            self.login, dispatcher, history, budget, self._ready, metadata, has_certificate
+        )
         self.guard = ClusterGuard(self.safeguards.verify_cluster, history, dispatcher.log)
         parts = dispatcher, self.checks, self.guard
         self.pool = Pool(
             self,
             runtime,
             *parts,
+            budget,
             new_backoff=new_backoff,
             idle_clock=self._idle_clock,
             resolves_names=resolves_names,
+            patience=patience if budget is shared else NO_PATIENCE,
         )
         self._candidates = Candidates(self, self.pool, *parts)
         self._balancer_timer_at = inf
@@ -201,7 +209,7 @@ class Channel:
                 subchannel.observe_member(header.member_id)
             if failure is None and outcome.request.is_small:
                 if self._measures_latency:
-                    self.latency.set(outcome.seconds, now)
+                    self.budget.responded(outcome.seconds, now)
                 if self.hedges.ratio:
                     count, self._unreported = self._unreported + 1, 0
                     self.hedges.succeeded(outcome.request.kind, outcome.seconds, now, count)
@@ -209,7 +217,7 @@ class Channel:
             if failure is None and not actions and subchannel.state is _READY:
                 return  # the usual case
             if failure is Failure.UNAVAILABLE and outcome.seconds <= OVERLOAD_SECONDS:
-                self.latency.set(outcome.seconds, now)  # a slow one may have outlasted an election
+                self.budget.responded(outcome.seconds, now)  # a slow one may await an election
             is_from_hedge = outcome.lost_to_hedge or outcome.request.is_extra
             if failure is not None and not (is_from_hedge and failure is Failure.CANCELLED):
                 subchannel.record.failures += 1
@@ -227,7 +235,8 @@ class Channel:
             if subchannel.state is _READY:
                 self.report(api.CallOverdue(subchannel.url, is_bulky))
         self.dispatcher.run()
-        self._check_token(subchannel)
+        if subchannel.has_proxy or self.size == 1:  # or else another member is tried first
+            self._check_token(subchannel)
 
     def _check_token(self, subchannel: Subchannel) -> None:
         if self.checks.tokens and subchannel.state is _READY and not subchannel.info.is_learner:
@@ -267,6 +276,9 @@ class Channel:
         """Return the number of other subchannels that can take a call."""
         with self.dispatcher.lock:
             return sum(e.is_connected for e in self.pool.current.values() if e not in besides)
+
+    def _ready(self) -> list[Subchannel]:
+        return [each for each in self.pool.current.values() if each.state is _READY]
 
     def _history_changed(self, change: Change) -> None:
         """Reopen all streams in another cluster, so that watches and leases notice it at once."""
@@ -484,6 +496,10 @@ class Channel:
         if self.in_use:
             text = "this belongs to the parent of a forked process; create one in the child"
             self.dispatcher.forked(ClientForked(text))
+
+
+def _draw() -> float:
+    return environment.new_random().random()
 
 
 _channels: Final = forks.reset_in_child(Channel.forked)

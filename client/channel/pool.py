@@ -25,6 +25,7 @@ from typing import Final, Protocol
 from weakref import WeakMethod
 
 from ...balancers import api
+from ...balancers.budget import Budget
 from ...ordered_set import OrderedSet
 from ...protos.rpcs import KV_TXN
 from ..endpoints import Endpoint
@@ -35,7 +36,8 @@ from .checks.identity import MemberList, identify, list_members
 from .cluster_guard import ClusterGuard, ListMembers, Recheck
 from .connection import EarlyCall, EarlyRequest
 from .endpoint_view import ConnectivityState
-from .failure_reason import cause, lookup_pending
+from .failure_reason import NO_RESPONSE, NO_SETTINGS, cause, lookup_pending
+from .patience import PATIENT_SECONDS, Patience, may_reconnect
 from .reconnect_backoff import ReconnectBackoff
 from .resolver import Resolver
 from .subchannel import (
@@ -83,10 +85,12 @@ class Pool:
         dispatcher: Dispatcher,
         checks: Checks,
         guard: ClusterGuard,
+        budget: Budget,
         *,
         new_backoff: Callable[[], ReconnectBackoff],
         idle_clock: Callable[[], float],
         resolves_names: bool,
+        patience: Patience,
     ) -> None:
         self._listener = listener
         self._runtime = runtime
@@ -94,6 +98,10 @@ class Pool:
         self._checks = checks
         self._guard = guard
         self._new_backoff = new_backoff
+        self._handshake_seconds = PATIENT_SECONDS * patience.for_handshakes
+        self._may_reconnect = (
+            partial(may_reconnect, budget, dispatcher.clock) if patience.for_pings else None
+        )
         self._idle_clock = idle_clock
         self.current: dict[str, Subchannel] = {}
         self.others: OrderedSet[Subchannel] = OrderedSet()
@@ -188,11 +196,14 @@ class Pool:
             self._dispatcher.defer(self._dispatcher.announce)
         for subchannel in list(self.current.values()):
             backoff = subchannel.record.backoff
+            if backoff.overdue_at <= now:
+                self._report_overdue(subchannel, now)
             if backoff.deadline <= now:
                 backoff.fail(now)
             if backoff.due is not None and backoff.due <= now:
                 self.redial(subchannel)
-            due_at = min(due_at, backoff.deadline if backoff.due is None else backoff.due)
+            next_at = backoff.deadline if backoff.due is None else backoff.due
+            due_at = min(due_at, next_at, backoff.overdue_at)
         return min(due_at, self._guard.elects_at)
 
     def others_of(self, url: str) -> list[Subchannel]:
@@ -212,7 +223,21 @@ class Pool:
         may_fail = subchannel.info.is_learner or record.backoff.has_ever_failed
         if self.checks_identity and not may_fail:
             subchannel.early_request = EarlyRequest(KV_TXN, b"", self._checks.metadata)
-        record.backoff.begin(self._dispatcher.clock())
+        record.backoff.begin(self._dispatcher.clock(), self._handshake_seconds)
+
+    def _report_overdue(self, subchannel: Subchannel, now: float) -> None:
+        """Show an endpoint as failing, although its handshake may still complete."""
+        record = subchannel.record
+        record.backoff.keep_waiting()
+        if subchannel.handle is None:  # it waits for a lookup, which costs no member anything
+            record.backoff.fail(now)
+            return
+        problem = NO_SETTINGS if subchannel.is_accepted else NO_RESPONSE
+        record.contact = Contact.SILENT
+        reason = f"{problem} within {record.backoff.connect_seconds:g} s"
+        self._show(subchannel, ConnectivityState.FAILING, reason)
+        self._admit()
+        self._dispatcher.defer(self._dispatcher.announce)
 
     # Opening and closing. These methods take the lock themselves.
 
@@ -262,6 +287,8 @@ class Pool:
         with self._dispatcher.lock:
             if subchannel.handle is not None or subchannel.state in (State.FAILED, State.CLOSED):
                 return
+            subchannel.handshake_seconds = self._handshake_seconds
+            subchannel.may_reconnect = self._may_reconnect
             problem = ""
             if name := self.resolver.names.get(subchannel.endpoint.url):
                 subchannel.addresses = name.dial(subchannel)
@@ -507,6 +534,10 @@ class Pool:
             subchannel.touch(self._idle_clock())
         elif record.backoff.due is None:
             record.backoff.fail(now)
+        self._show(subchannel, connectivity, reason)
+
+    def _show(self, subchannel: Subchannel, connectivity: ConnectivityState, reason: str) -> None:
+        record = subchannel.record
         if (before := record.connectivity, record.reason) != (connectivity, reason):
             record.connectivity, record.reason = connectivity, reason
             self._listener.report_connectivity(subchannel, before)

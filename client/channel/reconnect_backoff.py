@@ -24,6 +24,9 @@ REPORT_SECONDS: Final = 1.0
 """A connection attempt counts as failed this long after its timeout if grpcio reports nothing. With
 threads, grpcio does not report a connection that is lost right after it was established."""
 
+OVERDUE_MARGIN_SECONDS: Final = 0.1
+"""The time in which the transport reports a timeout itself, with a better reason."""
+
 JITTER: Final = 0.2
 """The maximum fraction by which a delay is randomly shortened, so that the clients of a failed
 member do not all reconnect at once."""
@@ -63,17 +66,36 @@ class ReconnectBackoff:
         """When the next attempt starts, or None if one is in progress or has succeeded."""
         self.deadline = math.inf
         """The deadline of the attempt in progress, or ``math.inf`` if there is none."""
+        self._overdue_at = math.inf
 
     @property
     def has_ever_failed(self) -> bool:
         """Whether any attempt has failed, or any connection was lost right away."""
         return self._ended > -math.inf
 
-    def begin(self, now: float) -> None:
-        """Record the start of an attempt."""
+    @property
+    def connect_seconds(self) -> float:
+        """The ``connect_timeout`` setting."""
+        return self._attempt_timeout_seconds - REPORT_SECONDS
+
+    @property
+    def overdue_at(self) -> float:
+        """When an attempt that may outlast ``connect_seconds`` has used them up."""
+        return self._overdue_at if self.deadline < math.inf else math.inf
+
+    def begin(self, now: float, handshake_seconds: float = 0.0) -> None:
+        """Record the start of an attempt, whose handshake may have a longer time limit."""
         self.due = self._up_since = None
-        self.deadline = now + self._attempt_timeout_seconds
-        self._early_until = now + 0.9 * (self._attempt_timeout_seconds - REPORT_SECONDS)
+        self.deadline = now + max(self._attempt_timeout_seconds, handshake_seconds + REPORT_SECONDS)
+        self._early_until = now + 0.9 * self.connect_seconds
+        is_longer = handshake_seconds > self.connect_seconds
+        self._overdue_at = (
+            now + self.connect_seconds + OVERDUE_MARGIN_SECONDS if is_longer else math.inf
+        )
+
+    def keep_waiting(self) -> None:
+        """Record that the overdue attempt has been reported."""
+        self._overdue_at = math.inf
 
     def ends_early(self, now: float) -> bool:
         """Return whether an attempt that fails now was refused, and did not time out."""

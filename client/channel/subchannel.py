@@ -119,6 +119,12 @@ class Subchannel:
         self.addresses: tuple[Address, ...] = ()
         """The addresses to dial. If there are none, the transport resolves the endpoint's host."""
         self.early_request: EarlyRequest | None = None
+        self.handshake_seconds = 0.0
+        """The time limit of the attempt once the server has accepted it, if that is longer."""
+        self.is_accepted = False
+        """Whether the transport has seen the server accept the connection."""
+        self.may_reconnect: Callable[[float], bool] | None = None
+        """The budget's part in :meth:`may_close`."""
         self.handle: Any = None
         """The transport's :class:`.Connection`, or None if there is none."""
         self.callables = Callables(self)
@@ -157,6 +163,15 @@ class Subchannel:
     def touch(self, now: float) -> None:
         """Record that the connection was just in use."""
         self.idle_since = now
+
+    def accepted(self) -> None:
+        """Record that the server has accepted the connection. This needs no lock."""
+        self.is_accepted = True
+
+    def may_close(self, waited_seconds: float) -> bool:
+        """Decide whether an overdue ping ends the connection. Only a current one is replaced."""
+        is_replaced = self.state in (State.IDENTIFYING, State.READY)
+        return not (is_replaced and self.may_reconnect) or self.may_reconnect(waited_seconds)
 
     def attach(self, connection: Any) -> None:
         """Take the transport's connection."""

@@ -8,7 +8,7 @@ Rule 3: a member serves a waiting read when it can, but may have dropped a propo
 is also sent again on a connection that has an attempt, at doubling intervals. So is any call on a
 connection to a proxy, which first counts as ``PROXY_TRIES`` endpoints. Those retries go in pairs,
 because a round robin could otherwise fall into step with the client and repeat its choice.
-Rule 4: retries prolong an overload. Slow responses delay them, and futile races drain a budget.
+Rule 4: retries prolong an overload. Slow responses delay them, and the budget has to allow them.
 Rule 5: every copy of a bulky proposal crosses the peer links, ahead of all later writes. It gets
 one raced retry, and none soon after a first attempt has beaten its copy. Only a new connection
 justifies a further copy.
@@ -20,7 +20,8 @@ from collections.abc import Sequence
 from math import inf
 from typing import Any, Final, NamedTuple
 
-from ...balancers.timing import MEMORY_SECONDS, ClusterLatency, overdue_after
+from ...balancers.budget import Budget
+from ...balancers.timing import MEMORY_SECONDS, overdue_after
 from ...protos import rpcs
 from ...protos.rpc import Rpc
 from .request_kinds import is_write, reads_only
@@ -42,10 +43,6 @@ MIN_TURN_SHARE: Final = 0.25
 """The share of the usual interval that each untried endpoint gets at least, if time is short."""
 PROXY_TRIES: Final = 5
 """If a proxy chooses among three members at random, 0.4% of the calls reach only the faulty one."""
-REFILL_SECONDS: Final = 30.0
-"""The time in which the budget regains one futile retry. A prompt response refills it."""
-MAX_OWED_RETRIES: Final = 4
-"""The limit of the budget's debt. Reads are raced while it owes at most one retry."""
 
 
 class RaceInfo(NamedTuple):
@@ -72,34 +69,23 @@ class RaceInfo(NamedTuple):
 
 
 class AttemptTimeouts:
-    """The retry schedule and budget of one client. An update lost between threads is harmless."""
+    """The retry schedule of one client. An update lost between threads is harmless."""
 
-    def __init__(self, first_share: float, latency: ClusterLatency) -> None:
+    def __init__(self, first_share: float, budget: Budget) -> None:
         """Make attempts overdue after at most ``first_share`` of the timeout. 1 means never."""
         self.first_share = first_share
-        self._latency = latency
-        self._spent_at = self._refilled_at = -inf
+        self._budget = budget
         self._bulky_at = -inf
         """When bulky proposals may be raced again. Prompt responses are too small to tell."""
 
     def is_throttled(self, now: float) -> bool:
         """Return whether rule 4 may delay a retry."""
-        if self._latency.is_overloaded(now):
-            return True
-        if now < self._refilled_at and self._latency.was_prompt_since(self._spent_at):
-            self._refilled_at = -inf
-        return now < self._refilled_at
+        budget = self._budget
+        return budget.cluster.is_overloaded(now) or budget.is_exhausted
 
-    def race_was_futile(
-        self, raced_at: float, retries: int, now: float, *, is_bulky: bool = False
-    ) -> None:
-        """Record a race that no retry won. Races that ran together count as one."""
-        if is_bulky:
-            self._bulky_at = now + MEMORY_SECONDS
-        if raced_at >= self._spent_at:
-            debt = self._refilled_at - now if self.is_throttled(now) else 0.0
-            self._spent_at, owed = now, max(debt, 0.0) + retries * REFILL_SECONDS
-            self._refilled_at = now + min(owed, MAX_OWED_RETRIES * REFILL_SECONDS)
+    def bulky_race_was_futile(self, now: float) -> None:
+        """Record that a bulky proposal has beaten its copy, so it merely needed the time."""
+        self._bulky_at = now + MEMORY_SECONDS
 
     def delay(self, call: RaceInfo, now: float) -> float:
         """Return the seconds without progress after which an attempt is overdue."""
@@ -107,7 +93,7 @@ class AttemptTimeouts:
             return inf
         late = min(self.first_share * call.timeout, max(LATE_SECONDS, LATE_SHARE * call.timeout))
         usual = late if call.is_expensive else min(late, EARLY_SECONDS)
-        latency = self._latency.get(now)
+        latency = self._budget.cluster.latency(now)
         delay = overdue_after(latency, usual)
         return min(delay, max(late, latency)) if call.is_proposal else delay
 
@@ -138,15 +124,11 @@ class AttemptTimeouts:
             return inf
         delay, first, last = self.delay(call, now), sent_at[0], sent_at[-1]
         is_sweeping = unused and len(sent_at) < endpoints
-        if self.is_throttled(now) or not is_sweeping:
-            due_at = last + max(delay, last - first)
-        else:
-            latest = first + call.timeout - (unused + 1) * MIN_TURN_SHARE * delay
-            share = MIN_TURN_SHARE if call.is_proxied and len(sent_at) % 2 == 0 else 1.0
-            due_at = max(first + delay, min(last + share * delay, latest))
-        if call.is_proposal and len(sent_at) == 1:
-            return due_at  # without a retry, a dropped proposal fails even on a healthy cluster
-        return max(due_at, self._refilled_at - REFILL_SECONDS)
+        if self._budget.cluster.is_overloaded(now) or not is_sweeping:
+            return last + max(delay, last - first)
+        latest = first + call.timeout - (unused + 1) * MIN_TURN_SHARE * delay
+        share = MIN_TURN_SHARE if call.is_proxied and len(sent_at) % 2 == 0 else 1.0
+        return max(first + delay, min(last + share * delay, latest))
 
 
 def _may_be_large(rpc: Rpc[Any, Any], request: Any) -> bool:

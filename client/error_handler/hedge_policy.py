@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from ...balancers.api import RequestKind
+from ...balancers.budget import Budget
 from ...balancers.timing import SAMPLE_SECONDS, Estimate
 from .attempt_timeouts import STALL_SECONDS
 
@@ -14,23 +15,21 @@ LATENCY_MULTIPLE: Final = 3.0
 """A read is hedged after this multiple of the recent latency of its kind."""
 MEMORY_SECONDS: Final = 30.0
 """The lifetime of that latency. Without a current one, a read is not hedged."""
-MAX_TOKENS: Final = 10.0
-"""The number of extra requests that a client can save up."""
 _WRITE: Final = RequestKind.WRITE
 
 
 class HedgePolicy:
-    """The hedging delays and the budget of one client.
+    """The hedging delays of one client, and the share of its budget that hedges get.
 
-    The budget starts empty, so hedges never exceed ``ratio`` of the successful requests. The check
-    after a winning hedge may overdraw it. An update that is lost between threads is harmless.
+    The savings start empty, so hedges never exceed ``ratio`` of the successful requests. The check
+    after a winning hedge may overdraw them. An update that is lost between threads is harmless.
     """
 
-    __slots__ = ("_latencies", "_sample_at", "delays", "ratio", "tokens")
+    __slots__ = ("_budget", "_latencies", "_sample_at", "delays", "ratio")
 
-    def __init__(self, ratio: float) -> None:
+    def __init__(self, ratio: float, budget: Budget) -> None:
         self.ratio = ratio
-        self.tokens = 0.0
+        self._budget = budget
         self.delays = [0.0] * len(RequestKind)
         """The seconds after which to hedge, by request kind. 0 means not to hedge."""
         self._latencies = [Estimate(MEMORY_SECONDS) for _ in RequestKind]
@@ -38,7 +37,7 @@ class HedgePolicy:
 
     def succeeded(self, kind: RequestKind, seconds: float, now: float, count: int = 1) -> None:
         """Record the response to a small request, which is a sample of ``count`` of them."""
-        self.tokens = min(self.tokens + count * self.ratio, MAX_TOKENS)
+        self._budget.save_for_hedges(count * self.ratio)
         # By send time, because slow requests are more likely to end after any given moment
         if now - seconds < self._sample_at[kind] or kind is _WRITE:
             return
@@ -46,19 +45,18 @@ class HedgePolicy:
         latency = self._latencies[kind]
         latency.average(seconds, now)
         delay = max(MIN_DELAY_SECONDS, LATENCY_MULTIPLE * latency.seconds)
-        self.delays[kind] = delay if self.tokens >= 1.0 and delay < STALL_SECONDS else 0.0
+        is_affordable = self._budget.saved_hedges >= 1.0
+        self.delays[kind] = delay if is_affordable and delay < STALL_SECONDS else 0.0
 
     def spend(self, kind: RequestKind, now: float) -> bool:
         """Pay for a hedge. Return False if the budget is exhausted or the delay is unknown."""
-        if self.tokens < 1.0 or not (self.delays[kind] and self._latencies[kind].get(now)):
-            return False
-        self.tokens -= 1.0
-        return True
+        is_known = self.delays[kind] and self._latencies[kind].get(now)
+        return bool(is_known) and self._budget.allows_hedge()
 
     def refund(self) -> None:
         """Undo :meth:`spend` for a hedge that was not sent."""
-        self.tokens += 1.0
+        self._budget.save_for_hedges(1.0)
 
     def won(self) -> None:
         """Pay for the check of the member that a hedge overtook."""
-        self.tokens -= 1.0
+        self._budget.save_for_hedges(-1.0)

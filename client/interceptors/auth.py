@@ -170,7 +170,7 @@ class AuthInterceptor(Interceptor):
             raise
         if isinstance(self._login.source, Password) and current is not token:
             state.tried.clear()  # the member that issued the token knows it, and may be any of them
-            rejections.count = 0
+            rejections.logged_in(call.clock() - now - delay)
         return True
 
 

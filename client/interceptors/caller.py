@@ -106,7 +106,7 @@ class Caller:
         retry = RetryInterceptor(self._tracker, as_wait_strategy(retry_rule), limiter)
         self._retry: Interceptor = retry
         if first_attempt_share < 1.0 or channel.hedges.ratio:
-            timeouts = AttemptTimeouts(first_attempt_share, channel.latency)
+            timeouts = AttemptTimeouts(first_attempt_share, channel.budget)
             self._retry = RacingInterceptor(self._tracker, retry, timeouts)
         self._auth: AuthInterceptor | None = None
         self._token_check: Interceptor | None = None

@@ -18,6 +18,7 @@ from typing import Any, Final, NamedTuple
 from google.protobuf.message import Message
 
 from ...balancers.api import PickInfo, RequestKind
+from ...balancers.budget import Work
 from ...protos.errors import Code
 from ...protos.etcdserverpb import LeaseGrantResponse, LeaseRevokeRequest
 from ...protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_GRANT, LEASE_LEASE_REVOKE
@@ -91,7 +92,6 @@ class Race:
         self._give_up_at = inf
         self._raced_at = inf
         """When a retry first joined another attempt."""
-        self._raced_retries = 0
         self._has_permit = False
 
     def run(self) -> Flow[Any]:
@@ -145,7 +145,6 @@ class Race:
             self._tracker.observer.hedged(self._racers[0].call.subchannel.url)
         else:
             self._raced_at = min(self._raced_at, racer.sent_at)
-            self._raced_retries += 1
 
     def _adopt(self, attempt: Call) -> None:
         """Carry over to later attempts what the rest of the chain has found out."""
@@ -216,7 +215,8 @@ class Race:
             return inf
         advanced_at = max(each.advanced_at(call.deadline) for each in requests)
         used = [each.call.subchannel for each in racers]
-        stalls_at = max(advanced_at, racers[-1].sent_at) + STALL_SECONDS
+        stall_seconds = self._channel.budget.cluster.suspect_after(STALL_SECONDS, now)
+        stalls_at = max(advanced_at, racers[-1].sent_at) + stall_seconds
         if now + MIN_ATTEMPT_SECONDS >= stalls_at:
             self._channel.call_overdue(used[-1], is_bulky=self._info.is_bulky)
             stalls_at = inf
@@ -226,6 +226,8 @@ class Race:
             return now
         due_at = self._retry_at(used, advanced_at, now)
         if now >= due_at and not self._is_approved:
+            if not self._may_race(used, now):
+                return min(stalls_at, now + RECHECK_SECONDS)
             self._state.add_overdue(used)
             self._ask_policy(now)
         due_at = max(due_at, self._not_before)
@@ -238,6 +240,19 @@ class Race:
         attempt.excluded = None if self._info.is_proposal or self._is_proxied(used) else used
         self._start(attempt)
         return now
+
+    def _may_race(self, used: list[Subchannel], now: float) -> bool:
+        """Return whether the budget allows a retry of the overdue attempts, and pay for it."""
+        channel = self._channel
+        waiting = [e for e in self._racers if e.call.subchannel.state is not State.ABANDONED]
+        if not waiting:
+            return True
+        if self._call.rpc is AUTH_AUTHENTICATE and channel.checks.logins:
+            return channel.checks.logins.is_stuck(waiting[-1].call.subchannel, waiting[-1].sent_at)
+        if self._info.is_proposal and len(used) == 1:
+            return True  # without a retry, a dropped proposal fails even on a healthy cluster
+        is_draw = self._is_proxied(used)
+        return channel.budget.allows(Work.RETRY, waiting[-1].sent_at, now, is_draw=is_draw)
 
     def _retry_at(self, used: list[Subchannel], advanced_at: float, now: float) -> float:
         """Return when the running attempts are overdue, given when bytes last arrived."""
@@ -266,7 +281,7 @@ class Race:
             return True
         if info.is_proposal or info.is_expensive or channel.count_ready(besides=used):
             return False
-        return channel.latency.was_prompt_since(self._racers[0].sent_at + STALL_SECONDS)
+        return channel.budget.cluster.was_prompt_since(self._racers[0].sent_at + STALL_SECONDS)
 
     def _start_hedge(self, used: list[Subchannel], now: float) -> bool:
         """Start the call's only hedge if the budget allows it, and return whether it did."""
@@ -304,16 +319,12 @@ class Race:
                 yield from self._channel.dispatcher.wait_for(lambda: False, until, request)
 
     def _finish(self, winner: Racer | None, interruption: BaseException | None = None) -> None:
-        """Stop the remaining attempts, and settle the budgets."""
+        """Stop the remaining attempts, and record what the race has shown."""
         call, now = self._call, self._call.clock()
         self._release_permit()
         won_from = -inf if winner is None else winner.sent_at
-        if won_from < self._raced_at < inf:
-            # Only an earlier attempt's success shows that a bulky write merely needed the time
-            is_bulky = self._info.is_bulky and winner is not None
-            self._timeouts.race_was_futile(
-                self._raced_at, self._raced_retries, now, is_bulky=is_bulky
-            )
+        if self._info.is_bulky and -inf < won_from < self._raced_at < inf:
+            self._timeouts.bulky_race_was_futile(now)
         overtaken = Code.DEADLINE_EXCEEDED
         if winner is not None and winner.is_hedge:
             self._hedges.won()

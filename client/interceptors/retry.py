@@ -31,6 +31,8 @@ _FINAL: Final = frozenset(
 """REFRESH_TOKEN gets here only when the auth interceptor is absent or has given up."""
 _AWAITS_LEADER: Final = frozenset({Cause.NO_LEADER, Cause.LEARNER})
 
+BUSY_LOGIN_SECONDS: Final = 0.5
+"""The delay that each attempt adds to a login which the member is too busy to commit."""
 LONE_LEARNER_SECONDS: Final = 3.0
 """The retry period of a call on a learner that is the only endpoint. The endpoint may be a load
 balancer, behind which the channel needs this time to find a voting member."""
@@ -117,8 +119,11 @@ class RetryInterceptor(Interceptor):
         # A proxy without a working member responds at once, and the pinned policies have no backoff
         is_from_proxy = failure.is_proxy_outage or http_status(failure.text)
         is_instant = failure.cause is Cause.NOT_SENT or is_from_proxy
-        repeats = attempts - self._channel.size if is_instant else 0
+        is_login = state.rpc is AUTH_AUTHENTICATE
+        repeats = attempts - self._channel.size if is_instant or is_login else 0
         retry_state.min_seconds = min(repeats * MIN_POLL_SECONDS, MAX_POLL_SECONDS)
+        if is_login and failure.cause is Cause.TOO_BUSY:  # it has cost a password hash
+            retry_state.min_seconds = BUSY_LOGIN_SECONDS * attempts
         delay = retry_state.next_delay(state.error(now, {}), attempts, self._channel.size, now)
         if delay is not None:
             url, cause = state.last_endpoint or "", failure.cause.label

@@ -19,6 +19,7 @@ from ..runtime import events
 from ..runtime.clock import monotonic
 from ..runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
 from .stream import CancelStream, StreamView
+from .throttle import Throttle
 
 UNANSWERED: Final = AttemptFailed(Code.DEADLINE_EXCEEDED, "stream not answered")
 
@@ -63,7 +64,8 @@ class StreamAttempt:
     def view(self) -> StreamView:
         """Describe the stream's surroundings."""
         channel, subchannel = self._caller.channel, self._subchannel
-        view = StreamView(channel.stream_check_seconds, channel.history.revision)
+        throttle = Throttle(channel.budget, channel.dispatcher.clock)
+        view = StreamView(channel.stream_check_seconds, channel.history.revision, throttle=throttle)
         if subchannel is None or self.stream is None:
             return view
         return view._replace(
@@ -77,6 +79,16 @@ class StreamAttempt:
         if self._subchannel is not None:
             checks = self._caller.channel.checks
             checks.start(find_member_id, self._subchannel, then, lambda _: 0, timeout_seconds)
+
+    def warn_if_grpc_proxy(self) -> None:
+        """Find out whether the stream's token passes grpc-proxy. Call this without any lock."""
+        if self._subchannel is not None and self.token is not None and self.token.metadata:
+            self._caller.channel.checks.warn_if_grpc_proxy(self._subchannel, self.token)
+
+    def has_alternative(self) -> bool:
+        """Return whether a connection other than the stream's is ready."""
+        own = self._subchannel
+        return own is not None and self._caller.channel.count_ready(besides=[own]) > 0
 
     def report_overdue(self) -> None:
         """Tell the balancer that the stream owes a response."""

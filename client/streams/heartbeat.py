@@ -16,7 +16,7 @@ responds on the stream's connection. If that is the stream's member, the stream 
 
 Rule 4: racing. A stream that fails the check stays open, while *rival* streams look for another
 member. The watches move only if a rival passes first. So a slow cluster, a slow link or a stalled
-process moves nothing.
+process moves nothing. The client's budget has to allow each rival.
 
 Rule 5: backoff. Slow responses extend the time limit. So does each move (move_backoff.py), because
 rule 3 fails behind a proxy, and grpcio does not report the progress of a large message.
@@ -45,6 +45,7 @@ from .stream import (
     SendMessage,
     StreamView,
 )
+from .throttle import Throttle
 from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations
 from .watcher import NO_ID, Watcher
 
@@ -58,6 +59,8 @@ VALID_PING: Final = WatchRequest(create_request=WatchCreateRequest(key=b"\1", st
 
 RESPONSE_SECONDS: Final = 0.5
 """The minimum time for a response. A false alarm costs only a rival and a quorum check."""
+HEAD_START_SECONDS: Final = 0.25
+"""The time by which the second question precedes the first rival."""
 MAX_RESPONSE_SECONDS: Final = 120.0
 JITTER: Final = 0.1
 """The fraction by which an interval is extended at random."""
@@ -69,6 +72,8 @@ QUICK_RIVALS: Final = 6
 all of them land on the faulty one in 1 of 729 cases."""
 MAX_RIVAL_SECONDS: Final = 10.0
 MAX_OPEN_RIVALS: Final = 3
+RECHECK_SECONDS: Final = 0.25
+"""The interval at which a rival that the budget has denied is reconsidered."""
 GRACE_SECONDS: Final = 0.1
 """The time that the main stream gets after a rival has passed. The end of a stall releases both."""
 
@@ -116,6 +121,8 @@ class Heartbeat:
         self._numbers = count(1)
         self._rivals: list[int] = []
         self._tries = 0
+        self._raced_at = -inf
+        self._throttle = Throttle()
         self._winner = 0
         self.is_winner_etcd = False
         """Whether the rival that passed leads to a member rather than to grpc-proxy."""
@@ -144,6 +151,11 @@ class Heartbeat:
 
     def heard(self, message: WatchResponse, now: float) -> None:
         """Record a message. Only the header of a response has the member's current revision."""
+        # The wait for an ignored progress request is not latency
+        asked_at = max(self._asked_at, self._pinged_at) if message.created else self._asked_at
+        is_response = message.watch_id == NO_ID  # events may be late because they are large
+        if is_response and self._heard_at < self._asked_at <= now:
+            self._throttle.responded(now - asked_at)
         self._heard_at = now
         if message.created:
             self._member_id = message.header.member_id
@@ -159,8 +171,6 @@ class Heartbeat:
             if self._is_behind:  # an event has passed the check ahead of the response
                 self._await_response(now)
         elif not self._is_behind:
-            # The wait for an ignored progress request is not latency
-            asked_at = max(self._asked_at, self._pinged_at) if message.created else self._asked_at
             self._latency.sustain(now - asked_at, now)
             self.rest(now)
 
@@ -178,6 +188,7 @@ class Heartbeat:
         ``watcher`` is any live watch, whose key the user may read.
         """
         step, before, self._missing_bytes = self._step, self._missing_bytes, view.missing_bytes
+        self._throttle = view.throttle
         if view.missing_bytes not in (0, before):
             self.rest(now)
         elif step is _Step.ASK:
@@ -186,7 +197,7 @@ class Heartbeat:
             self._ping(now)
             if watcher and self._member_id and not (view.has_proxy or self._is_behind):
                 self._do(ReadMemberId(max(self._limit(now), CREATE_TIMEOUT_SECONDS)))
-            self._step, self.due_at = _Step.RACE, now + self._limit(now) / 2
+            self._step, self.due_at = _Step.RACE, now + HEAD_START_SECONDS
         elif step is _Step.MOVE:
             self._rivals.remove(self._winner)
             if not self._is_behind:
@@ -199,7 +210,9 @@ class Heartbeat:
             self.due_at = min(held_until, now + self._interval_seconds)
         else:
             self._ping(now)
-            self._open_rival(now)
+            self.due_at = now + RECHECK_SECONDS
+            if view.allows_stream(now - max(self._asked_at, self._raced_at)):
+                self._open_rival(now)
         return 0
 
     def _ask(self, view: StreamView, watcher: Watcher | None, now: float) -> None:
@@ -221,10 +234,12 @@ class Heartbeat:
             self._do(SendMessage(VALID_PING if is_emulation else PING))
 
     def _await_response(self, now: float) -> None:
-        self._step, self._asked_at, self.due_at = _Step.ASK_AGAIN, now, now + self._limit(now) / 2
+        self._step, self._asked_at = _Step.ASK_AGAIN, now
+        self.due_at = now + self._limit(now) - HEAD_START_SECONDS
 
     def _limit(self, now: float) -> float:
-        return min(max(RESPONSE_SECONDS, 2 * self._latency.get(now)), MAX_RESPONSE_SECONDS)
+        least = self._throttle.suspect_after(RESPONSE_SECONDS)
+        return min(max(least, 2 * self._latency.get(now)), MAX_RESPONSE_SECONDS)
 
     def _lags(self, header: ResponseHeader) -> bool:
         """Compare a revision, unless a server other than etcd has made it up."""
@@ -237,7 +252,7 @@ class Heartbeat:
             self._do(OnExtraStream(self._rivals.pop(0), CancelStream()))
         self._rivals.append(next(self._numbers))
         self._do(OnExtraStream(self._rivals[-1], OpenStream(is_rival=True)))
-        self._tries += 1
+        self._tries, self._raced_at = self._tries + 1, now
         growth = 1.5 ** min(max(self._tries - QUICK_RIVALS, 0), 10)
         delay = max(RIVAL_SECONDS * growth, 2 * self._latency.get(now))
         self.due_at = now + min(delay, MAX_RIVAL_SECONDS)

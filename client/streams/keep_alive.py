@@ -15,7 +15,8 @@ Rule 3: silence. A stream is overdue if it owes a response and is silent for a s
 TTL, or twice as long after a late response. That detects a hung member while there is still time to
 retry. An overdue extra stream is canceled. The main stream may only be slow, so it stays open while
 *rival* streams race it, on other endpoints if possible. The first to respond is the main stream
-from then on. A lease that has waited on any stream for a sixth of its TTL is due again.
+from then on. A lease that has waited on any stream for a sixth of its TTL is due again, and so is a
+rival. Further rivals need the budget's consent, except when a lease is about to be lost.
 
 Rule 4: probes. An extra stream may be on a hung member, or held back by a limit on concurrent
 streams. Until it responds, it gets only one request, for a lease that stays in the backlog.
@@ -87,6 +88,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         """The shortest of them, which applies to every stream."""
         self._rivals: list[_Stream] = []
         """The streams that race the main one, oldest first. Those that have ended stay listed."""
+        self._raced_at = -_NEVER
         self._is_slow = False
         self._silence_check_at = _NEVER
         """No stream times out before this. Responses do not move it, which saves timer updates."""
@@ -398,6 +400,12 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         main.suspected_at = now + self._timeout_seconds / RIVALS_PER_TIMEOUT - GRACE_SECONDS
         for other in self._extra_streams():  # they may have the same fault, unnoticed so far
             other.is_responsive = False
+        left = min((each.deadline for each in self._all_renewals()), default=_NEVER) - now
+        waited = now - max(self._raced_at, main.silent_since)
+        is_extra = self._rivals and waited < self._timeout_seconds <= left
+        if is_extra and not self.view.allows_stream(waited):
+            return
+        self._raced_at = now
         if len(self._rivals) >= MAX_OPEN_RIVALS:
             self._cancel(self._rivals.pop(0))
         if self._renewals:

@@ -124,9 +124,11 @@ class Pump(Generic[Q, R]):
                 case OnExtraStream(number, CancelStream() as how):
                     self._cancel(how, number)
                 case PromoteStream(number):
+                    callbacks.append(self._attempts[0].report_overdue)
                     self._cancel(CancelStream(unanswered=True))
                     main = self._attempts[0] = self._attempts.pop(number)
                     main.number, self._last_endpoint = 0, main.endpoint
+                    callbacks.append(main.warn_if_grpc_proxy)
                 case RefreshRevision(key):
                     callbacks += self._spawn(read_revision(self.caller, key), lambda *_: (), None)
                 case ReadMemberId(seconds):
@@ -216,8 +218,10 @@ class Pump(Generic[Q, R]):
 
     def _place(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> Flow[Subchannel]:
         """Pick a stream's endpoint. The main stream avoids the one that it had to leave."""
-        for each in overdue:
-            each.report_overdue()
+        # A first rival on another connection is trial enough. The balancer hears of its victory.
+        if len(overdue) > 1 or (overdue and not overdue[0].has_alternative()):
+            for each in overdue:
+                each.report_overdue()
         # The machine retries by itself, and needs the rejection to explain a lost lease
         login = self.caller.stream_token(self._rpc, awaits_rotation=False)
         attempt.token = yield from self._guarded("interceptor", login)
@@ -226,7 +230,8 @@ class Pump(Generic[Q, R]):
             "balancer", self.caller.pick_for_stream(self._rpc, tried=[*filter(None, avoided)])
         )
         if attempt.token is not None and attempt.token.metadata:
-            self.caller.channel.checks.warn_if_grpc_proxy(subchannel, attempt.token)
+            if not overdue:  # a rival adds no request, unless it wins
+                self.caller.channel.checks.warn_if_grpc_proxy(subchannel, attempt.token)
             self.machine.diagnose = partial(diagnose_stream, subchannel, self._rpc)
         return subchannel
 
@@ -321,6 +326,9 @@ def read_version(caller: Caller, endpoint: str) -> Flow[str | None]:
 
     Some releases allow Status only for root, but serve the version page to anyone.
     """
+    subchannel = caller.channel.pool.current.get(endpoint)
+    if subchannel and subchannel.info.version:
+        return subchannel.info.version
     try:
         reply = yield from caller.at(endpoint, MAINTENANCE_STATUS, StatusRequest())
     except PermissionDenied:

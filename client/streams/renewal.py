@@ -9,6 +9,7 @@ from itertools import count
 from math import inf
 from typing import Final, NamedTuple
 
+from ..error_handler.classification import is_about_token
 from ..errors import PermissionDenied, Unauthenticated
 
 MIN_RESPONSE_SECONDS: Final = 0.5
@@ -47,7 +48,10 @@ class LossReason(StrEnum):
 
         :meta private:
         """
-        is_denied = isinstance(cause, PermissionDenied | Unauthenticated)
+        # A rejected token only calls for a login, which may be slow
+        is_denied = isinstance(cause, PermissionDenied | Unauthenticated) and not is_about_token(
+            cause
+        )
         return cls.DENIED if is_denied else cls.UNANSWERED
 
 

@@ -46,6 +46,7 @@ from ...protos.rpc import Rpc
 from ..error_handler.backoff import BackoffSequence
 from ..errors import NoLeader, TimedOut
 from ..server_profile import Profile
+from .throttle import Throttle
 
 Q = TypeVar("Q")
 R = TypeVar("R")
@@ -228,6 +229,11 @@ class StreamView(NamedTuple):
     """Whether a proxy may send other requests to other members."""
     profile: Profile = Profile.ETCD
     """The kind of server that the connection's checks have found."""
+    throttle: Throttle = Throttle()
+
+    def allows_stream(self, waited_seconds: float) -> bool:
+        """Ask the budget for another stream, because the last one was silent for this long."""
+        return self.throttle.allows_stream(waited_seconds, has_proxy=self.has_proxy)
 
 
 class StreamMachine(Generic[Q, R]):

@@ -24,7 +24,7 @@ from ...protos.rpcs import WATCH_WATCH
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import CallError, HistoryLost, PermissionDenied, Unauthenticated
 from ..server_profile import Profile
-from .heartbeat import PING, Heartbeat
+from .heartbeat import PING, RECHECK_SECONDS, Heartbeat
 from .history import HistoryCheck
 from .move_backoff import MoveBackoff
 from .private_range import NONCE_BYTES
@@ -290,6 +290,9 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _on_create_deadline(self, now: float) -> None:
         if (held_until := self._moves.held_until) > now:
             self._creations.postpone_deadline(min(held_until, now + CREATE_TIMEOUT_SECONDS))
+            return
+        if not self.view.allows_stream(CREATE_TIMEOUT_SECONDS):
+            self._creations.postpone_deadline(now + RECHECK_SECONDS)
             return
         self._moves.record_move()
         text = f"watch not created within {CREATE_TIMEOUT_SECONDS} s"

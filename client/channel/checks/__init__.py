@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from ....balancers.budget import Budget
 from ....balancers.timing import overdue_after
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
@@ -18,10 +19,12 @@ from ...server_profile import Profile
 from ..failure_reason import cause
 from ..history import History
 from ..subchannel import Subchannel
+from .health import check_quorum
 from .requests import Requests
 
 if TYPE_CHECKING:
     from ...auth.login import Login
+    from ...auth.login_check import LoginChecks
     from ...auth.readable_key import ReadableKey
     from ...auth.token import Token
     from ...auth.token_check import TokenChecks
@@ -51,18 +54,26 @@ class Checks:
         login: Login | None,
         dispatcher: Dispatcher,
         history: History,
+        budget: Budget,
+        ready: Callable[[], Sequence[Subchannel]],
         metadata: Metadata,
         has_certificate: bool,
     ) -> None:
         self._dispatcher = dispatcher
+        self._cluster = budget.cluster
         self.metadata = metadata
         """The client's ``metadata`` setting, which every check carries."""
         self.tokens: TokenChecks | None = None
+        self.logins: LoginChecks | None = None
         readable: ReadableKey | None = None
         if login:
-            from ...auth import readable_key, token_check
+            from ...auth import login_check, readable_key, token_check
 
-            self.tokens = token_check.TokenChecks(login, dispatcher, metadata, history.suspect)
+            self.tokens = token_check.TokenChecks(
+                login, dispatcher, budget, metadata, history.suspect
+            )
+            self.logins = login_check.LoginChecks(dispatcher, budget, ready, self._check_quorum)
+            login.is_stuck = self.logins.is_stuck
             readable = readable_key.ReadableKey(login, dispatcher)
         self._shared = dispatcher, has_certificate, login, readable
         self._last_seconds = 0.0
@@ -82,6 +93,15 @@ class Checks:
         if self.tokens:
             flow = self.tokens.guard(flow)
         self._dispatcher.spawn(with_metadata(flow, self.metadata), then, lambda e: failed(cause(e)))
+
+    def _check_quorum(
+        self, subchannel: Subchannel, seconds: float, then: Callable[[bool], None]
+    ) -> None:
+        def check(requests: Requests) -> Flow[bool]:
+            health = yield from check_quorum(requests, require_leader=False)
+            return health.answered and health.has_leader
+
+        self.start(check, subchannel, then, lambda _: False, seconds)
 
     def _execute(self, subchannel: Subchannel, step: Step) -> Flow[Any]:
         """Send a check's request, and note which member has responded."""
@@ -104,6 +124,7 @@ class Checks:
             step, tries = step._replace(subchannel=subchannel), tries - 1  # not an EarlyCall again
         with self._dispatcher.lock:
             self._last_seconds = self._dispatcher.clock() - started
+            self._cluster.reached(started)
             if header := getattr(response, "header", None):
                 subchannel.observe_member(header.member_id)
         return response

@@ -45,6 +45,7 @@ Options: TypeAlias = Sequence[tuple[str, ChannelArgument]]
 
 SPARE_FILES: Final = 8
 """The free file descriptors that a new channel requires. grpcio 1.86 needs four to start."""
+_CONNECT_TIMEOUT: Final = "grpc.min_reconnect_backoff_ms"
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +58,15 @@ class ChannelSetup:
     """None for a plaintext connection."""
     server_name: str = ""
     """The name that the server's certificate must match. Empty without TLS."""
+    has_own_timeout: bool = False
+    """Whether ``grpc_options`` sets the timeout of a connection attempt."""
+
+    def with_handshake(self, seconds: float) -> ChannelSetup:
+        """Return the setup for a longer handshake. grpcio has one limit for the whole attempt."""
+        options = dict(self.options)
+        if seconds and not self.has_own_timeout:
+            options[_CONNECT_TIMEOUT] = _ms(seconds)
+        return replace(self, options=tuple(options.items()))
 
     def dialing(self, addresses: Sequence[Address]) -> ChannelSetup:
         """Return the setup for resolved addresses, keeping the name's authority and TLS identity.
@@ -93,7 +103,10 @@ def channel_setup(config: Config, endpoint: Endpoint) -> ChannelSetup:
     credentials = None if tls is None else credentials_of(tls)
     asked = options.get("grpc.ssl_target_name_override", host)
     server_name = "" if tls is None else str(asked)
-    return ChannelSetup(endpoint.target, tuple(options.items()), credentials, server_name)
+    has_own_timeout = _CONNECT_TIMEOUT in config.grpc_options
+    return ChannelSetup(
+        endpoint.target, tuple(options.items()), credentials, server_name, has_own_timeout
+    )
 
 
 def _proxy_options(url: str) -> Options:
@@ -121,7 +134,7 @@ def _options(config: Config) -> Options:
         ("grpc.service_config", _service_config()),
         # grpcio's connect timeout is the larger of this minimum and its next backoff, which has 20%
         # jitter. The backoff between attempts is controlled by ReconnectBackoff instead.
-        ("grpc.min_reconnect_backoff_ms", _ms(config.connect_timeout)),
+        (_CONNECT_TIMEOUT, _ms(config.connect_timeout)),
         ("grpc.initial_reconnect_backoff_ms", _ms(config.connect_timeout * 0.8)),
         ("grpc.dns_ares_query_timeout", _ms(config.connect_timeout)),
     ]

@@ -79,6 +79,7 @@ class GrpcioTransport:
         """Create a subchannel's grpcio channel and connect it; see :meth:`.Runtime.open`."""
         check_files()
         setup = self._endpoint_set.setup(subchannel.endpoint).dialing(subchannel.addresses)
+        setup = setup.with_handshake(subchannel.handshake_seconds)
         if setup.credentials is None:
             channel = grpc.insecure_channel(setup.target, setup.options)
         else:

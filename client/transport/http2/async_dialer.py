@@ -96,12 +96,15 @@ async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:
     wire = Wire(setup, connecting)
     try:
         wire.session.send_early(partial(AwaitedCall, wire, parse=bytes))
-        async with asyncio.timeout(setup.connect_seconds):
+        loop = asyncio.get_running_loop()
+        started_at = loop.time()
+        async with asyncio.timeout(setup.connect_seconds) as limit:
             connecting.setblocking(False)
             if not setup.is_unix:
                 connecting.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            loop = asyncio.get_running_loop()
             await loop.sock_connect(connecting, where)
+            limit.reschedule(started_at + setup.accepted_seconds)
+            setup.on_accepted()
             if setup.is_unix:
                 await loop.create_unix_connection(lambda: wire, sock=connecting)
             else:

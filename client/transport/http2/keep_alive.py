@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from enum import Enum, auto
 from typing import Final
 
@@ -12,6 +13,8 @@ from ...runtime import events
 
 EARLY_PING_SECONDS: Final = 0.25
 """The silence that triggers a ping when the server has just responded and other calls wait."""
+RECHECK_SECONDS: Final = 0.1
+"""The interval at which a connection with an overdue ping is reconsidered."""
 
 
 class KeepAliveAction(Enum):
@@ -31,8 +34,17 @@ class KeepAlive:
     only ``EARLY_PING_SECONDS``.
     """
 
-    def __init__(self, every_seconds: float | None, timeout_seconds: float) -> None:
-        """``every_seconds`` is the ping interval, or None to disable pings."""
+    def __init__(
+        self,
+        every_seconds: float | None,
+        timeout_seconds: float,
+        may_close: Callable[[float], bool] = lambda _: True,
+    ) -> None:
+        """``every_seconds`` is the ping interval, or None to disable pings.
+
+        ``may_close`` gets the age of an overdue ping, and may keep the connection open.
+        """
+        self._may_close = may_close
         self._every_seconds = math.inf if every_seconds is None else every_seconds
         self._timeout_seconds = timeout_seconds
         self._pinged_at: float | None = None
@@ -59,9 +71,11 @@ class KeepAlive:
             return KeepAliveAction.WAIT, now + (delay if was_used else every_seconds)
         if self._pinged_at is not None:
             ping_deadline = self._pinged_at + self._timeout_seconds
-            return (
-                KeepAliveAction.DEAD if now >= ping_deadline else KeepAliveAction.WAIT
-            ), ping_deadline
+            if now < ping_deadline:
+                return KeepAliveAction.WAIT, ping_deadline
+            if self._may_close(now - self._pinged_at):
+                return KeepAliveAction.DEAD, ping_deadline
+            return KeepAliveAction.WAIT, now + RECHECK_SECONDS
         due = max(received_at, busy_since) + delay
         if now < due:
             return KeepAliveAction.WAIT, due

@@ -58,10 +58,10 @@ def _classify(error: BaseException, session: Http2Session) -> tuple[ConnectCause
     if isinstance(error, ConnectFailed):
         return error.cause, str(error)
     if isinstance(error, TimeoutError):
-        within = f"within {session.setup.connect_seconds:g} s"
+        setup = session.setup
         if session.stage is Stage.TCP:
-            return ConnectCause.NO_RESPONSE, f"{NO_RESPONSE} {within}"
-        return ConnectCause.HUNG, f"{NO_SETTINGS} {within}"
+            return ConnectCause.NO_RESPONSE, f"{NO_RESPONSE} within {setup.connect_seconds:g} s"
+        return ConnectCause.HUNG, f"{NO_SETTINGS} within {setup.accepted_seconds:g} s"
     ssl: Any = sys.modules.get("ssl")
     if ssl is not None and isinstance(error, ssl.SSLError):
         return _of_tls(error, session.setup.server_name)

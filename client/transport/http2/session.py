@@ -50,7 +50,9 @@ class Http2Session:
         self.stage = Stage.TCP
         self._clock = clock
         self._tls = setup.tls_layer()
-        self._keep_alive = KeepAlive(setup.keepalive_seconds, setup.keepalive_timeout_seconds)
+        self._keep_alive = KeepAlive(
+            setup.keepalive_seconds, setup.keepalive_timeout_seconds, setup.may_close
+        )
         self.received_at = clock()
         """When the last byte arrived."""
         self.preface_sent_at = inf

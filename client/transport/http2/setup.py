@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from .... import environment
@@ -41,6 +41,16 @@ class ConnectionSetup(NamedTuple):
     addresses: tuple[Address, ...] = ()
     """The addresses to dial. If there are none, the dialer resolves the host."""
     early_request: EarlyRequest | None = None
+    handshake_seconds: float = 0.0
+    """The time limit once the server has accepted the connection, if that is longer."""
+    on_accepted: Callable[[], None] = lambda: None
+    may_close: Callable[[float], bool] = lambda _: True
+    """Decides whether a ping that is overdue after this many seconds ends the connection."""
+
+    @property
+    def accepted_seconds(self) -> float:
+        """The time limit of an attempt that the server has accepted."""
+        return max(self.connect_seconds, self.handshake_seconds)
 
     def tls_layer(self) -> Tls | None:
         """Return the TLS layer for a new connection, or None for plaintext."""

@@ -76,6 +76,9 @@ class Http2Subchannels:
             keepalive_seconds=every_seconds,
             addresses=subchannel.addresses,
             early_request=subchannel.early_request,
+            handshake_seconds=subchannel.handshake_seconds,
+            on_accepted=subchannel.accepted,
+            may_close=subchannel.may_close,
         )
         return setup, report
 

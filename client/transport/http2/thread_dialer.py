@@ -50,7 +50,8 @@ class DialAttempt:
     def __init__(self, address: Address, session: Http2Session) -> None:
         self.address = address
         self.session, setup = session, session.setup
-        self.until = monotonic() + setup.connect_seconds
+        self._started_at = monotonic()
+        self.until = self._started_at + setup.connect_seconds
         self.events = selectors.EVENT_WRITE
         """The selector events to wait for."""
         self._steps = self.session.opening()
@@ -76,6 +77,8 @@ class DialAttempt:
             if code := self.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
                 raise OSError(code, os.strerror(code))
             self.is_connected = True
+            self.until = self._started_at + self.session.setup.accepted_seconds
+            self.session.setup.on_accepted()
         elif self.events == selectors.EVENT_READ:
             received = self.socket.recv(READ_BYTES)
             if not received:

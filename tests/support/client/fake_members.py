@@ -1,6 +1,7 @@
 """A client whose members, clock and background work the test controls."""
 
 from dataclasses import dataclass
+from math import inf
 
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
@@ -107,7 +108,9 @@ class FakeMembersHarness(ClientHarness, StubRuntime):
         if not isinstance(step, Send):
             return self.wait(step.seconds if isinstance(step, Sleep) else min(step.seconds, 0.05))
         url = step.subchannel.url
-        member, seconds = self.members[url], self.members[url].seconds
+        member = self.members[url]
+        is_connecting = not member.accepts and step.subchannel in self._connecting
+        seconds = inf if is_connecting else member.seconds
         log.append((url, step.request))
 
         def result():

@@ -1,42 +1,114 @@
-"""health_aware: the limit on probes of unresponsive members."""
+"""The budget for extra work, its signal, and the probes that it limits."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import pairwise
+from random import Random
 from typing import Any
 
 import pytest
 
 from etcd_pinwheel.balancers.api import Consistency, Failure, Health, Probed, TimerFired
-from etcd_pinwheel.balancers.budget import MAX_TOKENS, TOKEN_RATIO, Budget
+from etcd_pinwheel.balancers.budget import RESERVE, Budget, Work
 from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
 
 FIVE = tuple(f"http://m{number}:2379" for number in range(5))
 NO_RESPONSE = Health(serving=False, reason="Deadline Exceeded", answered=False)
 
 
-def test_missing_responses_drain_the_budget_and_responses_refill_it() -> None:
-    budget = Budget()
-    lasted = 0
-    while not budget.exhausted:
-        budget.spend()
-        lasted += 1
-    assert lasted == MAX_TOKENS
-    for _ in range(round(1 / TOKEN_RATIO) - 1):
-        budget.earn()
-        assert budget.exhausted
-    budget.earn()
-    budget.earn()
-    assert not budget.exhausted
+def allowed(budget, work, start=0, seconds=120, **options):
+    """Ask for work ten times per second while nobody responds, and return when it was allowed."""
+    moments = [start + tick / 10 for tick in range(10 * seconds)]
+    return [now for now in moments if budget.allows(work, now - 1, now, **options)]
 
 
-def test_a_budget_stays_within_its_bounds() -> None:
-    budget = Budget()
-    budget.earn(1.0)
-    assert budget.spent == 0.0
-    for _ in range(1000):
-        budget.spend()
-    assert budget.spent == MAX_TOKENS
+@pytest.fixture
+def budget():
+    return Budget(lambda: 0.5)
+
+
+@pytest.mark.parametrize("is_draw", [False, True])
+@pytest.mark.parametrize("work", Work)
+def test_trials_follow_the_reserve_at_growing_intervals(budget, work, is_draw):
+    gaps = [round(b - a) for a, b in pairwise(allowed(budget, work, seconds=300, is_draw=is_draw))]
+    assert gaps == sorted(gaps)
+    assert 10 <= gaps[-1] <= 80
+
+
+def test_expensive_work_is_rarer():
+    kinds = Work.RETRY, Work.STREAM, Work.CONNECTION, Work.LOGIN
+    counts = [len(allowed(Budget(lambda: 0.5), work)) for work in kinds]
+    assert counts == sorted(set(counts), reverse=True)
+
+
+def test_all_kinds_share_the_reserve_but_each_keeps_its_trial(budget):
+    assert len(allowed(budget, Work.RETRY, seconds=1)) == RESERVE
+    for work in list(Work)[1:]:
+        assert allowed(budget, work, start=1, seconds=2) == [1]
+
+
+def test_six_connections_to_one_address_need_no_trial(budget):
+    assert all(budget.allows(Work.CHECK, 0, 0) for _ in range(int(RESERVE)))
+    assert len(allowed(budget, Work.CONNECTION, seconds=1, is_draw=True)) == 6
+
+
+def test_the_trials_of_a_fleet_are_spread():
+    seconds = {allowed(Budget(Random(seed).random), Work.LOGIN)[1] for seed in range(50)}
+    assert len(seconds) > 20
+
+
+def test_work_is_free_once_a_later_request_has_a_response(budget):
+    allowed(budget, Work.RETRY, seconds=1)
+    budget.cluster.reached(0.5)
+    assert all(budget.allows(Work.RETRY, 0.4, 1) for _ in range(1000))
+    assert not budget.allows(Work.RETRY, 0.6, 1)
+
+
+def test_being_overtaken_is_no_evidence_within_the_usual_latency(budget):
+    allowed(budget, Work.RETRY, seconds=1)
+    budget.responded(2, 2.5)
+    assert not budget.allows(Work.RETRY, 0.4, 2.5)
+    assert budget.allows(Work.RETRY, 0.4, 4.5)
+
+
+def test_slow_responses_earn_a_tenth_of_a_request(budget):
+    allowed(budget, Work.RETRY, seconds=1)
+    for _ in range(9):
+        budget.responded(1, 1)
+    assert budget.is_exhausted
+    budget.responded(1, 1)
+    budget.responded(1, 1)
+    assert not budget.is_exhausted
+
+
+@pytest.mark.parametrize(("latencies", "is_full"), [
+    ([0.01], True),
+    ([1, 0.01], False),
+    ([1, 0.01, 1, 0.01], False),
+    ([1, 0.01, 0.01], True),
+])  # fmt: skip
+def test_a_slow_cluster_must_be_prompt_twice_to_refill_the_budget(budget, latencies, is_full):
+    allowed(budget, Work.RETRY, seconds=1)
+    for seconds in latencies:
+        budget.responded(seconds, 2)
+    assert (budget.spent == 0) is is_full
+    assert budget.cluster.is_overloaded(2) is not is_full
+
+
+def test_a_prompt_response_does_not_prolong_the_memory_of_a_slow_one(budget):
+    budget.responded(1, 0)
+    budget.responded(0.01, 7)
+    assert not budget.cluster.is_overloaded(8)
+
+
+def test_hedges_stop_while_the_budget_is_exhausted(budget):
+    budget.save_for_hedges(2)
+    assert budget.allows_hedge()
+    allowed(budget, Work.RETRY, seconds=1)
+    assert not budget.allows_hedge()
+    budget.refill()
+    assert [budget.allows_hedge(), budget.allows_hedge()] == [True, False]
 
 
 def overload(harness: Any, seconds: float) -> int:

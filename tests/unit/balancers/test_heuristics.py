@@ -396,7 +396,9 @@ def stalled(seconds, on_candidate=lambda client: None):
 
 
 def test_candidates_slow_down_although_no_member_accepts_them():
-    assert 20 <= stalled(20) <= 30
+    assert stalled(2) >= 6
+    assert stalled(10) <= 10
+    assert 5 <= stalled(120) - stalled(60) <= 8
 
 
 def test_an_election_behind_a_load_balancer_costs_one_candidate():

@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcd_pinwheel import CallError, NotSent, TimedOut
+from etcd_pinwheel.balancers.budget import MAX_TRIAL_SECONDS, TRIAL_JITTER
 from etcd_pinwheel.client.channel.checks import health
 from tests.support.faults.kinds import PARTITION, PAUSE
 from tests.support.faults.simulated import (
@@ -152,7 +153,7 @@ async def test_an_overdue_write_causes_few_checks_while_reads_succeed(
     assert 0 < checks.call_count < 15
 
 
-async def test_candidates_keep_their_pace_while_no_member_accepts_them(
+async def test_candidates_continue_as_trials_while_no_member_accepts_them(
     cluster, connect, member, front
 ):
     client = await warm(connect(front.endpoint))
@@ -163,7 +164,7 @@ async def test_candidates_keep_their_pace_while_no_member_accepts_them(
         await asyncio.sleep(30)
         assert sockets(cluster) < 10
         front.backends = others
-        await client.get("k", timeout=2)
+        await client.get("k", timeout=MAX_TRIAL_SECONDS * (1 + TRIAL_JITTER) + PROMPT)
 
 
 async def test_closing_the_client_closes_its_candidates(cluster, connect, member, front):

@@ -137,13 +137,9 @@ def test_no_repr_contains_the_password_or_the_token():
     assert "t.1" not in text
 
 
-def test_a_login_is_replaced_only_once_its_password_is_read_and_its_call_has_ended():
-    session = Session(can_rotate=True)
-    session.call_ended(first := session.begin_for_call(0))
-    assert session.begin_for_call(10) is None
-    session.sent(first, 10)
-    assert session.begin_for_call(10.9) is None
-    session.sent(second := session.begin_for_call(11), 11)
-    assert session.begin_for_call(20) is None
-    session.call_ended(second)
-    assert session.begin_for_call(20) is not None
+def test_a_login_is_replaced_only_if_it_is_the_stuck_one():
+    session = Session()
+    first = session.begin_for_call(0)
+    assert session.begin_for_call(60) is None
+    assert session.begin_for_call(60, stuck=first) is session.attempt is not first
+    assert session.begin_for_call(60, stuck=first) is None

@@ -1,11 +1,12 @@
-"""The schedule and budget of retries that race an overdue attempt."""
+"""The schedule of retries that race an overdue attempt."""
 
 from math import inf
+from random import random
 
 import pytest
 
 from etcd_pinwheel import Txn, get, put
-from etcd_pinwheel.balancers.timing import ClusterLatency
+from etcd_pinwheel.balancers.budget import Budget
 from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts, RaceInfo
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
@@ -19,8 +20,13 @@ LOGIN = rpcs.AUTH_AUTHENTICATE, None
 
 
 @pytest.fixture
-def timeouts():
-    return AttemptTimeouts(0.4, ClusterLatency())
+def budget():
+    return Budget(random)
+
+
+@pytest.fixture
+def timeouts(budget):
+    return AttemptTimeouts(0.4, budget)
 
 
 def retries(timeouts, call, timeout=5, endpoints=3, start=0):
@@ -54,48 +60,29 @@ def test_schedule(timeouts, call, timeout, endpoints, expected):
     assert retries(timeouts, call, timeout, endpoints) == expected
 
 
-def test_a_share_of_one_disables_racing():
-    assert retries(AttemptTimeouts(1.0, ClusterLatency()), WRITE) == []
+def test_a_share_of_one_disables_racing(budget):
+    assert retries(AttemptTimeouts(1.0, budget), WRITE) == []
 
 
-def test_a_slow_response_delays_retries_until_it_expires(timeouts):
-    timeouts._latency.set(1, 0)
+def test_a_slow_response_delays_retries_until_it_expires(timeouts, budget):
+    budget.responded(1, 0)
     assert retries(timeouts, KEY) == [4]
     assert retries(timeouts, WRITE) == [2, 4]
     assert retries(timeouts, KEY, start=11) == [1, 2]
 
 
-def test_futile_retries_drain_the_budget_until_a_response_is_prompt(timeouts):
-    for _ in range(100):  # concurrent, so they count as one
-        timeouts.race_was_futile(-2, 1, -1)
-    assert retries(timeouts, KEY, 3, 5) == [1, 2]
-    timeouts.race_was_futile(-1, 1, 0)
-    assert retries(timeouts, KEY) == []
-    assert retries(timeouts, WRITE) == [1]
-    assert retries(timeouts, KEY, 3, 5, start=30) == [1, 2]
-    timeouts._latency.set(0.01, 0.01)
-    assert retries(timeouts, KEY, 3, 5) == [1, 2, 2.25, 2.5]
-
-
-def test_the_debt_of_the_budget_is_limited(timeouts):
-    for second in range(10):
-        timeouts.race_was_futile(second, 4, second)
-    assert retries(timeouts, KEY, start=90) == []
-    assert retries(timeouts, KEY, start=99) == [1, 2]
-
-
-def test_a_write_is_not_raced_before_its_usual_latency(timeouts):
-    timeouts._latency.set(0.9, 0)
+def test_a_write_is_not_raced_before_its_usual_latency(timeouts, budget):
+    budget.responded(0.9, 0)
     assert retries(timeouts, WRITE, timeout=0.5) == []
 
 
-def test_a_bulky_write_is_raced_once_and_not_again_after_a_futile_race(timeouts):
+def test_a_bulky_write_is_raced_once_and_not_again_after_a_futile_race(timeouts, budget):
     bulky = RaceInfo.of(*WRITE, 5, is_bulky=True)
     assert timeouts.retry_at(bulky, [0], 3, 2, 0) == 1
     assert timeouts.retry_at(bulky, [0, 1], 3, 1, 1) == inf
     assert timeouts.retry_at(bulky, [1], 1, 0, 1, left=1) == inf
-    timeouts.race_was_futile(1, 1, 4, is_bulky=True)
-    timeouts._latency.set(0.001, 5)
+    timeouts.bulky_race_was_futile(4)
+    budget.responded(0.001, 5)
     assert timeouts.retry_at(bulky, [6], 3, 2, 6) == inf
     assert retries(timeouts, WRITE, start=6)[0] == 1
     assert timeouts.retry_at(bulky, [15], 3, 2, 15) == 16

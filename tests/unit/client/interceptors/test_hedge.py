@@ -6,6 +6,7 @@ import pytest
 
 from etcd_pinwheel import Interceptor, NotSent, Txn
 from etcd_pinwheel.balancers import RequestKind
+from etcd_pinwheel.balancers.budget import Budget
 from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
 from etcd_pinwheel.client.operations import kv, lease, txn
 from etcd_pinwheel.client.operations.txn import get as get_op
@@ -82,7 +83,7 @@ def test_a_client_with_a_per_attempt_interceptor_hedges():
 
 
 def test_a_read_is_not_hedged_on_an_expired_latency():
-    policy = HedgePolicy(1.0)
+    policy = HedgePolicy(1.0, Budget(Random(0).random))
     policy.succeeded(READ, 0.001, 1)
     assert not policy.spend(READ, 60)
     assert policy.spend(READ, 2)
@@ -102,7 +103,7 @@ def test_hedges_and_their_checks_add_at_most_five_percent(seed):
 
 @pytest.mark.parametrize(("latency", "delay"), [(0.0005, 0.01), (0.1, 0.3)])
 def test_the_delay_follows_the_latency_but_not_one_stall(latency, delay):
-    policy = HedgePolicy(0.05)
+    policy = HedgePolicy(0.05, Budget(Random(0).random))
     assert not policy.delays[READ]
     for now in range(30):
         policy.succeeded(READ, latency, now + 1)

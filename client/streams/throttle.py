@@ -1,0 +1,33 @@
+"""A stream machine's view of the client's budget, in durations because their clocks differ."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from ...balancers.budget import Budget, Work
+
+
+class Throttle(NamedTuple):
+    """A budget and its clock. Without a budget, everything is allowed."""
+
+    budget: Budget | None = None
+    clock: Callable[[], float] = float
+
+    def allows_stream(self, waited_seconds: float, *, has_proxy: bool) -> bool:
+        """Decide whether to open a stream because the last one was silent for this long."""
+        if self.budget is None:
+            return True
+        now = self.clock()
+        return self.budget.allows(Work.STREAM, now - waited_seconds, now, is_draw=has_proxy)
+
+    def responded(self, seconds: float) -> None:
+        """Record a response that a member has sent by itself, after this long."""
+        if self.budget is not None:
+            self.budget.responded_locally(seconds, self.clock())
+
+    def suspect_after(self, min_seconds: float) -> float:
+        """Return a time limit for a response, which grows while the cluster is slow."""
+        if self.budget is None:
+            return min_seconds
+        return self.budget.cluster.suspect_after(min_seconds, self.clock())
