@@ -141,6 +141,7 @@ class Contract(RuleBasedStateMachine):
         eligible = {each for each, status in standings.items() if status.eligible}
         if self.policy in SPREADING:
             assert eligible == set(driver.endpoints)
+            driver.answer_probes()  # or else their round trip would be a minute
             driver.pass_time(60.0)
             driver.answer_probes()
             served = {driver.picked(Consistency.QUORUM) for _ in range(100 * len(driver.endpoints))}
