@@ -102,6 +102,28 @@ def test_a_prompt_response_does_not_prolong_the_memory_of_a_slow_one(budget):
     assert not budget.cluster.is_overloaded(8)
 
 
+@pytest.mark.parametrize("prompt", [None, "responded", "responded_locally"])
+def test_a_very_slow_response_is_remembered_until_a_prompt_one(budget, prompt):
+    budget.responded(5, 0)
+    if prompt:
+        getattr(budget, prompt)(0.01, 1)
+    assert [budget.cluster.is_overloaded(now) for now in (7, 39, 41)] == [True, not prompt, False]
+
+
+def test_a_local_response_counts_only_if_it_is_late(budget):
+    allowed(budget, Work.RETRY, seconds=1)
+    budget.responded_locally(0.01, 1)
+    assert budget.is_exhausted
+    budget.responded_locally(0.5, 1)
+    assert budget.cluster.is_overloaded(1)
+
+
+def test_a_reconnect_is_also_the_trial_of_extra_connections(budget):
+    assert allowed(budget, Work.RECONNECT, seconds=1) == [0]
+    assert not allowed(budget, Work.CONNECTION, seconds=10)
+    assert allowed(budget, Work.CONNECTION, seconds=1, is_draw=True)
+
+
 def test_hedges_stop_while_the_budget_is_exhausted(budget):
     budget.save_for_hedges(2)
     assert budget.allows_hedge()

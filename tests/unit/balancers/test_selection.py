@@ -14,6 +14,7 @@ from etcd_pinwheel.balancers import (
     Health,
     HealthAwareOptions,
     Identity,
+    Probe,
     Probed,
 )
 from tests.support.balancers.routing import (
@@ -178,6 +179,16 @@ def test_one_slow_handshake_keeps_the_first_calls_off_a_member_but_not_streams()
     assert C not in spread([client.start(READ) for _ in range(30)])
     client = Routing(round_trips={C: 0.5})
     assert C in spread([client.start(STREAM) for _ in range(30)])
+
+
+def test_a_quiet_client_rarely_probes_a_member_that_passes_too_late():
+    client = Routing(zones={A: "here"}, zone="here")
+    client.load(WRITE, READ)
+    client.cluster.round_trips[A] = 1.5
+    client.load(WRITE, READ, seconds=10)
+    before = len(client.times_of(Probe))
+    client.load(READ, seconds=100, every=2)
+    assert len(client.times_of(Probe)) - before <= 20
 
 
 def test_a_member_stays_out_while_its_probes_are_much_slower_than_calls_to_the_others():

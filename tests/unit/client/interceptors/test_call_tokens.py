@@ -234,6 +234,42 @@ def test_a_call_that_is_always_rejected_times_out(
     assert harness.run_flow(harness.put()) is OK
 
 
+class SlowLogins(LoginHarness):
+    def answer(self, step: Send) -> Any:
+        self.now += 4.5 * (step.rpc is rpcs.AUTH_AUTHENTICATE)
+        return super().answer(step)
+
+
+@pytest.mark.parametrize("policy", ALL)
+def test_a_slow_login_and_a_lagging_member_do_not_blame_the_password(policy: str) -> None:
+    harness = SlowLogins(policy)
+    harness.run_flow(harness.put())
+    harness.now += 10
+    harness.outcomes.extend([OLD] * 1000)
+    with pytest.raises(NotSent, match="no token"):
+        harness.run_flow(harness.put())
+    assert harness.given == 2
+
+
+def test_the_token_of_a_slow_login_gets_longer_to_replicate() -> None:
+    harness = SlowLogins()
+    harness.outcomes.extend([OLD] * 12)
+    started = harness.now
+    assert harness.run_flow(harness.put(30)) is OK
+    assert harness.now - started > 4.5 + REPLICATION_SECONDS
+    assert harness.given == 1
+
+
+@pytest.mark.parametrize("policy", ALL)
+@pytest.mark.parametrize(("row", "most"), [(table.NO_LEADER, 100), (table.TOO_MANY_REQUESTS, 7)])
+def test_a_rejected_login_backs_off(policy: str, row: Refusal, most: int) -> None:
+    harness = LoginHarness(policy)
+    harness.logins.extend([refused(row)] * 10_000)
+    with pytest.raises(CallError):
+        harness.run_flow(harness.put(8))
+    assert 1 <= harness.tokens.count("login") <= most
+
+
 @pytest.mark.parametrize("policy", ALL)
 @pytest.mark.parametrize("row", [table.AUTH_OLD_REVISION, table.USER_EMPTY])
 def test_token_errors_of_etcd_3_4_and_later_are_recognized(policy: str, row: Refusal) -> None:

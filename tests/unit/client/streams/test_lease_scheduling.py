@@ -7,10 +7,14 @@ from random import Random
 
 import pytest
 
-from etcd_pinwheel.client.errors import ClientClosed
+from etcd_pinwheel.balancers.budget import Budget
+from etcd_pinwheel.client.errors import ClientClosed, Unauthenticated
 from etcd_pinwheel.client.streams.keep_alive import MAX_OPEN_RIVALS
 from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
 from etcd_pinwheel.client.streams.renewal_streams import MAX_STREAMS
+from etcd_pinwheel.client.streams.stream import StreamView
+from etcd_pinwheel.client.streams.throttle import Throttle
+from etcd_pinwheel.protos.errors import AUTH_FAILED, INVALID_AUTH_TOKEN
 from tests.support.client.serial_server import Simulation
 
 
@@ -76,6 +80,28 @@ def test_short_leases_and_single_renewals_overtake_a_backlog_of_long_leases() ->
     assert not simulation.losses
     assert simulation.abandoned == 0
     assert simulation.peak_streams <= 2, "the long leases can wait"
+
+
+@pytest.mark.parametrize(("hung_seconds", "max_streams"), [(13, 5), (18, 9)])
+def test_rivals_slow_down_without_a_budget_but_still_save_the_lease(hung_seconds, max_streams):
+    simulation, budget = Simulation(), Budget(lambda: 0.5)
+    simulation.machine.view = StreamView(throttle=Throttle(budget, lambda: simulation.now))
+    simulation.keep(1, 30)
+    simulation.run(10.0 - 0.1)
+    simulation.hang()
+    simulation.hangs = lambda: simulation.now < 10 + hung_seconds
+    simulation.run(hung_seconds)
+    assert simulation.opened <= max_streams
+    simulation.run(30.0)
+    assert not simulation.losses
+
+
+def test_a_rejected_token_is_no_denial():
+    token, password = (
+        Unauthenticated(each.text, code=each.code) for each in (INVALID_AUTH_TOKEN, AUTH_FAILED)
+    )
+    assert LossReason.after(token) is LossReason.UNANSWERED
+    assert LossReason.after(password) is LossReason.DENIED
 
 
 def test_a_short_lease_sets_the_pace_of_leaving_a_hung_member() -> None:
