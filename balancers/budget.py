@@ -13,7 +13,7 @@ Rule 3: trials. Beyond that, each kind of work gets one trial at a time, at grow
 trial tells a dead path from a slow cluster.
 
 Rule 4: refill. Each response refills a part of the budget, and all of it once the cluster is prompt
-again. Hedges only save time, so they are paid from what responses add to a full budget.
+again. Hedges only save time, so they have to be earned first, and stop when the reserve is spent.
 
 First attempts and due lease renewals never ask the budget.
 """
