@@ -124,7 +124,8 @@ class Pump(Generic[Q, R]):
                 case OnExtraStream(number, CancelStream() as how):
                     self._cancel(how, number)
                 case PromoteStream(number):
-                    callbacks.append(self._attempts[0].report_overdue)
+                    if silent := self._attempts.get(0):  # it may have ended during the race
+                        callbacks.append(silent.report_overdue)
                     self._cancel(CancelStream(unanswered=True))
                     main = self._attempts[0] = self._attempts.pop(number)
                     main.number, self._last_endpoint = 0, main.endpoint

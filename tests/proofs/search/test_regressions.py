@@ -379,6 +379,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(3100160, id="nack_continues_in_the_background"),
         pytest.param(3100755, id="leaderless_member_spins_on_a_read"),
         pytest.param(3100828, id="goaway_cuts_the_search_for_newer_data"),
+        pytest.param(4000017, id="rival_wins_after_the_main_stream_has_ended"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
