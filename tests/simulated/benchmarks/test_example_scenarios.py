@@ -35,6 +35,14 @@ def test_the_default_policy_meets_the_thresholds(name, via, tmp_path):
     assert availability.has_passed(benchmark)
 
 
+@pytest.mark.parametrize("name", FLEETS)
+def test_a_small_fleet_of_the_default_policy_meets_the_thresholds(name, tmp_path):
+    path, options = availability.FOLDER / f"{name}.toml", {"clients": 20}
+    plan = make_plan(scenario=path, balancers=["health_aware"], options=options, simulate=True)
+    assert plan.has_thresholds
+    assert Benchmark(plan, tmp_path).run() == 0
+
+
 def test_the_overview_shows_the_worst_run_and_names_the_route_that_missed(tmp_path):
     met = simulate("hung-follower", "health_aware", Via.DIRECT, tmp_path)
     missed = simulate("hung-follower", "pinned_multi", Via.DNS, tmp_path)
