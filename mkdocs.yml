@@ -150,6 +150,7 @@ nav:
       - benchmarks/index.md
       - Failover: benchmarks/failover.md
       - Availability: benchmarks/availability.md
+      - Overload: benchmarks/overload.md
       - Routing: benchmarks/routing.md
       - Client cost: benchmarks/client.md
       - Large reads: benchmarks/reads.md

@@ -18,7 +18,6 @@ from benchmarks.client.other_clients.comparison import clientv3_fleets
 from benchmarks.support import pages, report
 from benchmarks.support.headlines import Figures
 from benchmarks.support.real_etcd import etcd_binary
-from benchmarks.support.third_party_clients import CLIENTV3
 from etcd_pinwheel.benchmarks.failover import fleet_measures, measures
 from etcd_pinwheel.benchmarks.failover.benchmark import Benchmark
 from etcd_pinwheel.benchmarks.failover.comparison import cell
@@ -66,11 +65,11 @@ def overview(runs: Mapping[str, Benchmark]) -> Table:
 
 def write_docs(restart: Benchmark, text: str) -> None:
     plan, results = restart.plan, restart.results
-    own, clientv3 = (
-        max(RECOVERY_TIME.values(results.of(plan.faults[0].name, client)))
-        for client in (POLICY, CLIENTV3)
+    own, *clientv3 = (
+        max(RECOVERY_TIME.values(results.of(plan.faults[0].name, client.name)))
+        for client in plan.clients
     )
-    pages.write_comparison("overload", Figures(own, clientv3, {}), RECOVERY_TIME.text)
+    pages.write_comparison("overload", Figures(own, min(clientv3), {}), RECOVERY_TIME.text)
     draw_fleet_chart(plan, results, pages.PAGES / "overload.svg")
     print(f"page: {pages.write('overload', text)}")
 
