@@ -12,7 +12,8 @@ overstates the share of slow requests, and peaks vary more than in a large fleet
   the leader.
 
 A follower or the leader is killed for 5 s, or a follower is partitioned from its clients for 25 s
-or from its peers for 15 s. ``--fault freeze`` pauses all members for 10 s.
+or from its peers for 15 s. ``--fault freeze`` pauses all members for 10 s, after the
+clients have had 24 s to start.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from rich.console import Console
 from rich.progress import Progress
 
 from benchmarks.client.fleet import freezes, timelines, watchers
-from benchmarks.client.fleet.run import FAULTS, FULL_SIZE, OPTIONAL_FAULTS, Fleet, Outcome, simulate
+from benchmarks.client.fleet.run import FAULTS, FULL_SIZE, Fleet, Outcome, simulate
 from benchmarks.client.fleet.tables import callers_table, members_table, overview, title
 from benchmarks.support import pages, report
 from etcd_pinwheel.benchmarks.reporting import hardware
@@ -54,7 +55,7 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         help="balancers to simulate",
     )
     parser.add_argument(
-        "--fault", nargs="+", choices=[*FAULTS, *OPTIONAL_FAULTS], help="faults to simulate"
+        "--fault", nargs="+", choices=[*FAULTS, freezes.FAULT_NAME], help="faults to simulate"
     )
     parser.add_argument(
         "--freezes",
@@ -119,7 +120,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         compare_freezes(options, fleet, console)
         return 0
     runs = [
-        (policy, name, (FAULTS | OPTIONAL_FAULTS)[name], fleet)
+        (policy, name, FAULTS[name], fleet)
+        if name in FAULTS
+        else (policy, name, freezes.FAULT, freezes.started_slowly(fleet))
         for name in options.fault or FAULTS
         for policy in options.policy
     ]

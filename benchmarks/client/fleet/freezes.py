@@ -7,21 +7,29 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from benchmarks.client.fleet.run import OPTIONAL_FAULTS, Fleet, Outcome
+from benchmarks.client.fleet.run import Fleet, Outcome
 from benchmarks.client.fleet.tables import RECOVERY_NOTE, seconds_or_never
 from benchmarks.support import report
 from etcd_pinwheel.benchmarks.reporting.tables import Table
+from etcd_pinwheel.server_stub.faults import ALL, Fault, Kind
 
 FAULT_NAME: Final = "freeze"
-FAULT: Final = OPTIONAL_FAULTS[FAULT_NAME]
+FAULT: Final = Fault(Kind.PAUSE, ALL, at=35, duration=10)
+START_SECONDS: Final = 24.0
+"""The handshakes of 20,000 clients take each member 16 s. A faster start would overload the
+cluster before the freeze."""
 POLICIES: Final = ("round_robin", "health_aware")
 SEEDS: Final = 5
+
+
+def started_slowly(fleet: Fleet) -> Fleet:
+    return replace(fleet, start_seconds=START_SECONDS)
 
 
 def frozen_fleets(fleet: Fleet) -> list[Fleet]:
     """Return a fleet and one that stands for twice as many clients, each with several seeds."""
     return [
-        replace(fleet, slowness=factor * fleet.slowness, seed=fleet.seed + number)
+        replace(started_slowly(fleet), slowness=factor * fleet.slowness, seed=fleet.seed + number)
         for factor in (1, 2)
         for number in range(SEEDS)
     ]

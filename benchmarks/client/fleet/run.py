@@ -16,7 +16,7 @@ from etcd_pinwheel import AsyncClient, Config, testing
 from etcd_pinwheel.benchmarks.failover.injector import select_members
 from etcd_pinwheel.client.channel.checks.health import HEALTH_CHECK
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
-from etcd_pinwheel.server_stub.faults import ALL, LEADER, Fault, Kind
+from etcd_pinwheel.server_stub.faults import LEADER, Fault, Kind
 from etcd_pinwheel.server_stub.simulation.cluster import SimulatedCluster
 from etcd_pinwheel.server_stub.simulation.member_faults import SimulatedFaults
 
@@ -34,7 +34,6 @@ FAULTS: Final = {
     "partition from peers": Fault(Kind.PARTITION, at=20, duration=15),
     "leader restart": Fault(Kind.KILL, LEADER, at=20, duration=5),
 }
-OPTIONAL_FAULTS: Final = {"freeze": Fault(Kind.PAUSE, ALL, at=20, duration=10)}
 
 
 @dataclass(frozen=True)

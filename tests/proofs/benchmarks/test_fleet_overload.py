@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from benchmarks.client.fleet import watchers
+from benchmarks.client.fleet import freezes, watchers
 from benchmarks.client.fleet.run import FAULTS, Fleet, simulate
 from etcd_pinwheel.server_stub.faults import ALL, Fault, Kind
 from etcd_pinwheel.testing import Capacity
@@ -51,9 +51,9 @@ def test_a_simultaneous_start_and_a_restart_cause_no_lasting_overload():
     late_failures = calls = 0
     for seed in (7, 8, 9):
         # The run outlasts the first routine probes of the connections that were postponed
-        fleet = busy_fleet(500, slowness=40, connect_timeout=20, seed=seed, seconds_after=35)
+        fleet = busy_fleet(500, slowness=40, seed=seed, seconds_after=35)
         found = run("restart", fleet)
-        assert found.failed < 0.03 * found.calls, seed
+        assert found.failed < 0.02 * found.calls, seed
         assert found.held[0][-1] == fleet.clients, seed
         assert sum(found.retries[45:50]) < 0.02 * 5 * 5 * fleet.even_picks, seed
         probes = sum(sum(each[-5:]) for each in found.probes)
@@ -63,28 +63,36 @@ def test_a_simultaneous_start_and_a_restart_cause_no_lasting_overload():
     assert late_failures < 0.002 * calls
 
 
-@pytest.mark.parametrize(
-    ("stall_seconds", "options"),
-    [(2, {"slowness": 50}), (10, {"slowness": 25, "connect_timeout": 20})],
-)
-def test_a_busy_fleet_recovers_from_a_stall_of_all_members(stall_seconds, options):
-    """The longer stall ends every connection, and needs the setting that the manual recommends."""
-    fleet = busy_fleet(400, seed=7, start_seconds=30, seconds_after=45, **options)
+@pytest.mark.parametrize(("stall_seconds", "limit_seconds"), [(2, 40), (10, 80)])
+def test_a_busy_fleet_recovers_from_a_stall_of_all_members(stall_seconds, limit_seconds):
+    """To each client, the backlog looks like an outage."""
+    fleet = busy_fleet(400, slowness=50, seed=7, start_seconds=30, seconds_after=limit_seconds + 5)
     found = simulate("health_aware", "stall", Fault(Kind.PAUSE, ALL, 40, stall_seconds), fleet)
-    assert failures_after(found, 40) < 0.001 * found.calls
+    assert failures_after(found, limit_seconds) < 0.001 * found.calls
 
 
-@pytest.mark.parametrize("seed", [8, 10])
-def test_few_requests_fail_although_the_writes_exceed_the_leaders_capacity(seed):
-    """Each client must see a slow write before it uses the followers, so the queue overshoots."""
+@pytest.mark.parametrize(
+    "fleet", freezes.frozen_fleets(Fleet()), ids=lambda each: f"{each.slowness:g}-seed{each.seed}"
+)
+def test_a_large_fleet_recovers_from_a_freeze_within_ten_seconds(fleet):
+    seconds = simulate("health_aware", "freeze", freezes.FAULT, fleet).seconds_until_recovered
+    assert seconds is not None
+    assert seconds <= 10
+
+
+@pytest.mark.parametrize("seed", [8, 10, 12, 15])
+def test_no_request_fails_although_the_writes_exceed_the_leaders_capacity(seed):
     fleet = busy_fleet(400, slowness=50, seed=seed, start_seconds=30, seconds_after=30)
     found = simulate("health_aware", "none", Fault(Kind.DELAY, at=20, latency=0), fleet)
-    assert found.failed < 0.03 * found.calls
+    assert found.failed == 0
 
 
-def test_held_writes_do_not_overload_the_new_leader():
-    fleet = busy_fleet(seed=7)
+def test_held_writes_do_not_all_go_to_the_new_leader():
+    fleet = busy_fleet(1000, slowness=10, seed=7)
     found = run("leader restart", fleet)
+    seconds = list(zip(*found.picks[1:], strict=True))[int(found.elected_at) :]
+    released = max(seconds[:2], key=sum)  # the election may end just before a second does
+    assert released[-1] < 0.3 * sum(released)
     assert max(found.picks[-1]) < fleet.max_picks
     assert found.failed < 0.05 * run("leader restart", fleet, "round_robin").failed
 
