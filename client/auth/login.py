@@ -61,7 +61,8 @@ class Login:
     def __init__(self, source: Source, dispatcher: Dispatcher, budget: Budget) -> None:
         self.source = source
         self._budget = budget
-        self._logged_in_on: set[str] = set()
+        self.check_tokens: dict[str, Token | None] = {}
+        """The result of the last :meth:`log_in_on` for each URL, or None if it has none."""
         self.username = source.username if isinstance(source, Password) else None
         """The user of the password, or None for a pre-issued token."""
         self.session = Session(can_rotate=source.is_external)
@@ -171,21 +172,23 @@ class Login:
     def log_in_on(self, connection: Stub, seconds: float) -> Flow[AuthenticateResponse]:
         """Send the password on a connection that the balancer cannot pick yet.
 
-        An endpoint may get a new connection several times per second, so the budget has to allow
-        all but its first login.
+        An endpoint may get a new connection several times per second. Those reuse the token, and
+        the budget has to allow the repetition of a login that has brought none.
         """
         assert isinstance(self.source, Password)
-        while connection.url in self._logged_in_on:
+        url = connection.url
+        while url in self.check_tokens and self.check_tokens[url] is None:
             if self._budget.allows_trial(Work.LOGIN, self._clock(), is_draw=True):
                 break
             yield Sleep(RECHECK_SECONDS)
             self._dispatcher.check_open()
-        self._logged_in_on.add(connection.url)
+        self.check_tokens[url] = None
         password = yield from self.source.read()
         request = AuthenticateRequest(name=self.source.username, password=password)
         step = Send(connection, AUTH_AUTHENTICATE, request, seconds, None)
         response: AuthenticateResponse = yield step
         self._spare[connection] = response, self._clock()
+        self.check_tokens[url] = Token.of(response.token, self._clock())
         return response
 
     def _unexpired_token(self) -> Token | None:

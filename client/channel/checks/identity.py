@@ -86,7 +86,7 @@ def _ask_as_user(requests: Requests, round_trip: float) -> Flow[Any]:
     """
     if (login := requests.login) is None:
         return None
-    if token := requests.token():
+    for token in filter(None, (requests.token(), login.check_tokens.get(requests.subchannel.url))):
         seconds = min(requests.seconds, token.hangs_after(round_trip))
         with suppress(AttemptFailed):
             return (yield requests._replace(seconds=seconds).send(KV_TXN, token.metadata))
