@@ -17,13 +17,15 @@ from math import inf
 from typing import Any, Final, TypeAlias
 
 from ...balancers.budget import Budget, Work
+from ...balancers.timing import LATENCY_MULTIPLE
 from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import Stub
 
 OWN_SHARE: Final = 1 / 2
-PROMPT_SHARE: Final = 1 / 30
-"""The time limits of the two checks, as shares of the login's age. Where logins queue up, a check
-takes longer than the second limit."""
+OTHER_SHARE: Final = OWN_SHARE / LATENCY_MULTIPLE
+"""The time limits of the two checks, as shares of the login's age."""
+ONLY_SHARE: Final = 1 / 30
+"""The limit of the second check without the first. Where logins queue up, it takes longer."""
 
 CheckQuorum: TypeAlias = Callable[[Any, float, Callable[[bool], None]], None]
 """Starts a quorum check on a connection, with a timeout, and reports whether it has passed."""
@@ -62,6 +64,7 @@ class LoginChecks:
             self._checks, self._checked_at = self._checks + 1, now
             others = [each for each in self._connections() if each is not connection]
             other = others[self._checks % len(others)] if others else connection
+            is_blind = other is connection or connection.has_proxy
 
         def check_other(is_own_well: bool) -> None:
             if not is_own_well:
@@ -69,11 +72,11 @@ class LoginChecks:
                 self._check_quorum(other, age, lambda has_passed: conclude(has_passed, started))
 
         def conclude(has_passed: bool, started: float) -> None:
-            if has_passed and clock() - started <= PROMPT_SHARE * age:
+            if has_passed and clock() - started <= (ONLY_SHARE if is_blind else OTHER_SHARE) * age:
                 self._stuck_at = now
                 self._dispatcher.announce()
 
-        if other is connection or connection.has_proxy:
+        if is_blind:
             check_other(False)
         else:
             self._check_quorum(connection, OWN_SHARE * age, check_other)
