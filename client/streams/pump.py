@@ -36,6 +36,7 @@ from .stream import (
     ReadRevision,
     ReadVersion,
     RefreshRevision,
+    ReportOverdue,
     SendMessage,
     SetTimer,
     StreamMachine,
@@ -130,6 +131,8 @@ class Pump(Generic[Q, R]):
                     main = self._attempts[0] = self._attempts.pop(number)
                     main.number, self._last_endpoint = 0, main.endpoint
                     callbacks.append(main.warn_if_grpc_proxy)
+                case ReportOverdue() if silent := self._attempts.get(0):
+                    callbacks.append(silent.report_overdue)
                 case RefreshRevision(key):
                     callbacks += self._spawn(read_revision(self.caller, key), lambda *_: (), None)
                 case ReadMemberId(seconds):
@@ -214,12 +217,12 @@ class Pump(Generic[Q, R]):
         """Tell the machine that a stream has ended."""
         self._attempts.pop(attempt.number, None)
         if attempt.number:
-            return self.machine.on_extra_stream_end(attempt.number, error, now)
+            return [ReportOverdue(), *self.machine.on_extra_stream_end(attempt.number, error, now)]
         return self.machine.on_stream_end(error, now)
 
     def _place(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> Flow[Subchannel]:
         """Pick a stream's endpoint. The main stream avoids the one that it had to leave."""
-        # A first rival on another connection is trial enough. The balancer hears of its victory.
+        # A first rival on another connection is trial enough. The balancer hears of its end.
         if len(overdue) > 1 or (overdue and not overdue[0].has_alternative()):
             for each in overdue:
                 each.report_overdue()

@@ -154,6 +154,11 @@ class ReadMemberId:
 
 
 @dataclass(frozen=True, slots=True)
+class ReportOverdue:
+    """Tell the balancer that the main stream owes a response."""
+
+
+@dataclass(frozen=True, slots=True)
 class CheckPermission:
     """Check that the user may read these keys, and report the result to ``permission_checked``."""
 
@@ -209,6 +214,7 @@ Action: TypeAlias = (
     | Notify
     | ReadRevision
     | ReadMemberId
+    | ReportOverdue
     | CheckPermission
     | SummarizeRange
     | ReadVersion
