@@ -3,8 +3,9 @@
 Silence may mean a faulty member, which more work can get past, or an overload, which more work
 prolongs. Canceling does not take the cost back, because etcd still finishes the work.
 
-Rule 1: evidence. A wait that the cluster's latency explains justifies nothing. If a later request
-has overtaken a longer wait, the fault is local, and the work is free.
+Rule 1: evidence. A wait that the cluster's latency explains justifies nothing, except a few tries
+behind one address. If a later request has overtaken a longer wait, the fault is local, and the work
+is free.
 
 Rule 2: reserve. Otherwise, the work draws on a small reserve, which is enough to find the member
 that still responds. Behind one address, each try is a random draw, so those may overdraw it.
@@ -51,6 +52,8 @@ RESERVE: Final = 4.0
 OVERDRAFT: Final = 30.0
 """The limit for random draws. It covers six connections. If a load balancer chooses among three
 members at random, all of them land on the faulty one in 1 of 729 cases."""
+SLOW_OVERDRAFT: Final = 15.0
+"""The same while responses are slow, which may be the fault of the one member that sends them."""
 COSTS: Final = {
     Work.RETRY: 1.0,
     Work.CHECK: 1.0,
@@ -67,9 +70,10 @@ MAX_SAVED_HEDGES: Final = 10.0
 TRIAL_GROWTH: Final = 3.0
 """The factor by which each piece of work extends the interval of its kind. That starts at 3 s for
 each RPC that the work costs."""
-MIN_DRAW_SECONDS: Final = 2.0
-DRAW_GROWTH: Final = 2.0
-"""The same for random draws, once the overdraft is spent."""
+MIN_DRAW_SECONDS: Final = 2.5
+DRAW_GROWTH: Final = 1.25
+"""The same for random draws, once the overdraft is spent. Nothing else shows that a member behind
+the load balancer has recovered, so their intervals grow slowly."""
 MAX_TRIAL_SECONDS: Final = 10.0
 """The longest interval of a random draw, and of other work for each RPC that it costs."""
 TRIAL_JITTER: Final = 0.25
@@ -116,7 +120,8 @@ class Budget:
             is_draw: Whether a load balancer chooses the member, so that a repetition may help.
         """
         if self.cluster.explains(now - since, now):
-            return False
+            may_draw = is_draw and self.spent + COSTS[work] <= SLOW_OVERDRAFT
+            return may_draw and self.allows_trial(work, now, is_draw=True)
         return self.cluster.has_overtaken(since) or self.allows_trial(work, now, is_draw=is_draw)
 
     def allows_trial(self, work: Work, now: float, *, is_draw: bool = False) -> bool:

@@ -12,6 +12,8 @@ MAX_PATIENCE_SECONDS: Final = 2.0
 """The most that a slow cluster delays the first suspicion, which must leave time for a failover."""
 OVERLOAD_SECONDS: Final = 0.25
 """The default latency of a small request above which the cluster counts as overloaded."""
+DOUBTFUL_SECONDS: Final = MAX_PATIENCE_SECONDS / LATENCY_MULTIPLE
+"""The most that a slow response counts for after a prompt one, since the stall may have ended."""
 MEMORY_SECONDS: Final = 8.0
 """The time for which a slow response extends time limits. It exceeds the default timeout."""
 MEMORY_MULTIPLE: Final = 8
@@ -104,7 +106,7 @@ class Responsiveness:
         """Record the response to a small request."""
         last, latency = self._last, self._latency
         if seconds <= self.prompt_seconds < last.seconds and now < latency.expires_at:
-            latency.set(last.seconds, last.measured_at)  # with the usual memory
+            latency.set(min(last.seconds, DOUBTFUL_SECONDS), last.measured_at)  # the usual memory
         else:
             latency.set(max(seconds, last.get(now)), now)
             if MEMORY_MULTIPLE * seconds > MEMORY_SECONDS:

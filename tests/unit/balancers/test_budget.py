@@ -72,6 +72,19 @@ def test_being_overtaken_is_no_evidence_within_the_usual_latency(budget):
     assert budget.allows(Work.RETRY, 0.4, 4.5)
 
 
+def test_a_slow_member_behind_one_address_justifies_only_a_few_draws(budget):
+    budget.responded(10, 0)
+    assert not allowed(budget, Work.CONNECTION, seconds=50)
+    assert len(allowed(budget, Work.CONNECTION, seconds=50, is_draw=True)) == 3
+
+
+def test_one_prompt_response_after_a_stall_restores_failover(budget):
+    budget.responded(10, 0)
+    budget.responded(0.01, 1)
+    assert budget.cluster.overdue_after(0, 1) == 2
+    assert budget.allows(Work.RETRY, 1, 2)
+
+
 def test_slow_responses_earn_a_tenth_of_a_request(budget):
     allowed(budget, Work.RETRY, seconds=1)
     for _ in range(9):
