@@ -90,10 +90,10 @@ class MemberMeter:
             self._run(count * self.capacity.message_seconds)
 
     def on_password(self) -> asyncio.Future[None] | None:
-        return self.capacity and self._run(self.capacity.login_seconds)
+        return self._run(self.capacity.login_seconds) if self.capacity else None
 
     def _counts_of(self, peer: str) -> tuple[Received, Received]:
         return self.total, self.by_address[peer.rpartition(":")[0]]
 
     def _run(self, seconds: float) -> asyncio.Future[None] | None:
-        return self.capacity and self._cpu.run(seconds)
+        return self._cpu.run(seconds) if self.capacity else None
