@@ -15,7 +15,7 @@ from tests.support.search import runner
 from tests.support.search.faults import KINDS
 from tests.support.search.plan import (
     FIRST_FEATURE_SEED,
-    FIRST_MISLEADING_SEED,
+    FIRST_OVERLOAD_SEED,
     App,
     Plan,
     PlannedFault,
@@ -72,7 +72,7 @@ def test_client_with_every_recipe_survives_a_leader_kill():
 
 
 def test_seeds_draw_every_kind_of_fault_and_recipe():
-    plans = [draw(FIRST_MISLEADING_SEED + number) for number in range(200)]
+    plans = [draw(FIRST_OVERLOAD_SEED + number) for number in range(200)]
     assert {plan.proxy for plan in plans} == set(PROXIES)
     assert {fault.kind for plan in plans for fault in plan.faults} == set(KINDS)
     assert {name for plan in plans for app in plan.apps for name in app.recipes} == set(RECIPES)

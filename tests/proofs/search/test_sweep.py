@@ -9,6 +9,7 @@ from tests.support.search.plan import (
     FIRST_FEATURE_SEED,
     FIRST_INGRESS_SEED,
     FIRST_MISLEADING_SEED,
+    FIRST_OVERLOAD_SEED,
     App,
     Plan,
     draw,
@@ -21,7 +22,13 @@ from tests.support.search.runner import run
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize(
     "first",
-    [FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 30, FIRST_INGRESS_SEED, FIRST_MISLEADING_SEED],
+    [
+        FIRST_FEATURE_SEED,
+        FIRST_FEATURE_SEED + 30,
+        FIRST_INGRESS_SEED,
+        FIRST_MISLEADING_SEED,
+        FIRST_OVERLOAD_SEED,
+    ],
 )
 def test_search_passes(first):
     assert main([f"--first={first}", "--seeds=30", "--twins=0"]) == 0

@@ -6,11 +6,13 @@ Those that server_stub/faults.py also has keep its names, and add variants such 
 import asyncio
 from collections.abc import Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import replace
 from itertools import pairwise
 from typing import NamedTuple
 
 from etcd_pinwheel import CallError
-from etcd_pinwheel.testing import LocalMemberError
+from etcd_pinwheel.server_stub.simulation.capacity import TIME_SLICE_SECONDS
+from etcd_pinwheel.testing import Capacity, LocalMemberError
 
 from .record import Span
 
@@ -113,6 +115,30 @@ async def slow_disk(world, fault, members):
     await asyncio.sleep(fault.seconds)
     for member in members:
         member.slow_disk(0)
+
+
+@kind(weight=0, variants=("restart", "freeze", "slow"), amounts=(20, 200))
+async def overload(world, fault, _):
+    """Make all members ``amount`` times slower, as in a fleet of that many times the clients.
+
+    Meanwhile they restart, which invalidates every token, or freeze, or get ten times the requests.
+    """
+    capacity = Capacity(cores=1, slowdown=fault.amount)
+    if fault.variant == "slow":
+        capacity = replace(capacity, request_seconds=10 * capacity.request_seconds)
+    world.is_overloaded = True
+    for member in world.members:
+        member.set_capacity(capacity)
+    if fault.variant == "restart":
+        await kill(world, replace(fault, seconds=1), world.members)
+    elif fault.variant == "freeze":
+        await pause(world, replace(fault, seconds=10), world.members)
+    await asyncio.sleep(fault.seconds)
+    for member in world.members:
+        member.set_capacity(None)
+    await asyncio.sleep(TIME_SLICE_SECONDS * fault.amount)  # the last slow job ends
+    world.is_overloaded = False
+    world.unblocked_at = world.now
 
 
 async def _stop(world, member):

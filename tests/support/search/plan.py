@@ -24,6 +24,8 @@ FIRST_INGRESS_SEED = 3_000_000
 """Likewise, earlier seeds draw no proxy that balances each request."""
 FIRST_MISLEADING_SEED = 4_000_000
 """Likewise, earlier seeds draw none of the ingredients of ``_add_misleading_faults``."""
+FIRST_OVERLOAD_SEED = 5_000_000
+"""Likewise, earlier seeds draw no overload."""
 INGRESS_SHARE = 0.4
 RARE_SYNC_SECONDS = 600.0
 """A sync interval that outlasts the run."""
@@ -189,7 +191,8 @@ def draw(seed):
     plan = _combine(plan) if seed >= FIRST_COMBINED_SEED else plan
     plan = _add_ingress(plan) if seed >= FIRST_INGRESS_SEED else plan
     plan = _add_features(plan) if seed >= FIRST_FEATURE_SEED else plan
-    return _add_misleading_faults(plan) if seed >= FIRST_MISLEADING_SEED else plan
+    plan = _add_misleading_faults(plan) if seed >= FIRST_MISLEADING_SEED else plan
+    return _add_overload(plan) if seed >= FIRST_OVERLOAD_SEED else plan
 
 
 def blocking_seeds(first=FIRST_FEATURE_SEED):
@@ -275,6 +278,16 @@ def _add_features(plan):
 def _add_misleading_faults(plan):
     """Add faults that look like something else, and one more after the recovery."""
     return _add_slow_response(_add_second_fault(_add_lost_responses(plan)))
+
+
+def _add_overload(plan):
+    """Overload half of the clusters, most of which then have passwords."""
+    dice = Dice(plan.seed, "overload")
+    if not dice.chance("fault", 0.5):
+        return plan
+    if plan.user is None and dice.chance("user", 0.5):
+        plan = replace(plan, user="app", awaits_token_indexes=True)
+    return _with_fault(plan, dice, "overload")
 
 
 def _add_slow_response(plan):

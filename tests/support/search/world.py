@@ -68,6 +68,7 @@ class SearchCluster:
         self.password = PASSWORD
         self.is_password_stale = self.is_breaker_open = False
         self.proxy_faults = 0
+        self.is_overloaded = False
         self.unblocked_at = -inf
         self._request_ids = count()
         self._threads = TaskThreads(cluster)
@@ -102,7 +103,7 @@ class SearchCluster:
         """
         is_backing_off = self.now < self.unblocked_at + MAX_BACKOFF_SECONDS
         is_rejected = self.is_password_stale or self.is_breaker_open or self.proxy_faults > 0
-        return is_rejected or is_backing_off
+        return is_rejected or is_backing_off or self.is_overloaded
 
     def by_role(self, ranks):
         """Return members by rank, where the leader comes first."""
