@@ -11,7 +11,7 @@ import pytest
 from etcd_pinwheel import AsyncClient, AsyncJobQueue, AsyncMirror, AsyncWatch, NotSent
 from etcd_pinwheel.client.interceptors import Code
 from tests.support.search import __main__ as command
-from tests.support.search import runner
+from tests.support.search import load, runner
 from tests.support.search.faults import KINDS
 from tests.support.search.plan import (
     FIRST_FEATURE_SEED,
@@ -79,6 +79,40 @@ def test_seeds_draw_every_kind_of_fault_and_recipe():
     assert {len(plan.faults) for plan in plans} == {1, 2, 3}
 
 
+@pytest.mark.parametrize(
+    ("seed", "variant"), [(5000053, "freeze"), (5000116, "restart"), (5000108, "slow")]
+)
+def test_an_overload_breaks_no_rule(seed, variant):
+    plan = draw(seed)
+    assert ("overload", variant) in {(fault.kind, fault.variant) for fault in plan.faults}
+    assert [str(each) for each in check(run(plan))] == []
+
+
+def test_repeated_logins_are_detected():
+    with BUGS["a_slow_login_counts_as_stuck"].planted():
+        record = run(draw(5000116), faults_only=True)
+    assert "load.logins" in {each.rule for each in check(record, ["load"])}
+
+
+@pytest.mark.parametrize(
+    ("others", "share"),
+    [
+        ({}, 6 / 4),
+        ({load.RESPONSES: [20.5]}, 4 / 3),
+        ({load.CALLS: [19, 19]}, 6 / 6),
+        ({load.CALLS: [1, 1]}, 6 / 4),
+        ({load.OPENED: [0, 19]}, 6 / 6),
+        ({load.OPENED: [0, 1], load.CLOSED: [2]}, 6 / 4),
+    ],
+    ids=["alone", "response", "calls", "old calls", "two clients", "closed client"],
+)
+def test_a_bound_applies_to_the_worst_interval(others, share):
+    times = {load.OPENED: [0], load.REQUESTS: [5, 20, 20, 21, 21, 22, 22], **others}
+    traffic = {("c1", kind): each for kind, each in times.items()}
+    bound = load.Bound(load.REQUESTS, burst=2, per_second=1, per_call=1, in_silence=True)
+    assert load.peak(traffic, "c1", bound)[0] == share
+
+
 def test_earlier_seeds_keep_their_plans(capsys):
     for seed in [*range(0, 100_000, 997), FIRST_FEATURE_SEED - 1]:
         command._print_plan(draw(seed))  # omits the fields that have their default
@@ -108,6 +142,7 @@ def test_every_planted_bug_still_applies_and_has_several_plans():
     ("rule", "faults", "is_permanent", "expected"),
     [
         ("safety.once", 3, False, True),
+        ("load.logins", 3, False, True),
         ("liveness.call", 1, False, True),
         ("recovery.call", 2, True, True),
         ("recovery.call", 2, False, False),

@@ -25,13 +25,14 @@ from etcd_pinwheel.client.runtime import reentrancy
 
 from .features.discovery import CANARY_LABELS
 from .ledger import KEYS
-from .plan import FIRST_FEATURE_SEED, FIRST_MISLEADING_SEED, draw
+from .plan import FIRST_FEATURE_SEED, FIRST_MISLEADING_SEED, FIRST_OVERLOAD_SEED, draw
 from .properties import violations_of
 from .runner import run
 from .world import SearchCluster
 
 SEEDS = range(FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 200)
 MISLEADING_SEEDS = range(FIRST_MISLEADING_SEED, FIRST_MISLEADING_SEED + 200)
+OVERLOAD_SEEDS = range(FIRST_OVERLOAD_SEED, FIRST_OVERLOAD_SEED + 200)
 _DISCOVERY = "client.operations.endpoint_discovery.Discovery"
 _draw = cache(draw)
 
@@ -175,6 +176,7 @@ def loses_a_member(plan, _):
 
 
 is_isolated = suffers("black_hole", seconds=11, on_all=True)
+is_frozen = suffers("overload", variant="freeze")
 has_an_outage = suffers("black_hole", "partition", "pause", "kill", "stop", seconds=8, on_all=True)
 
 
@@ -289,6 +291,11 @@ def beginning_again(_, runtime, flow, then):
 def dropping_unsent(_, shared, is_blocked):
     shared._unsent = b""
 
+
+without_a_budget = (
+    returning("balancers.budget.Budget.allows", value=True),
+    returning("balancers.budget.Budget.allows_trial", value=True),
+)
 
 BUGS = {
     "reads_lag_by_one_revision": Bug(
@@ -598,6 +605,22 @@ BUGS = {
     ),
     "writes_ignore_the_leader": Bug(
         "recovery.leader", all_of(writes_often, balances), tuning(leader_aware=False)
+    ),
+    "requests_are_free": Bug(
+        "load.requests", all_of(balances, is_frozen), *without_a_budget, seeds=OVERLOAD_SEEDS
+    ),
+    "connections_are_free": Bug(
+        "load.connections",
+        all_of(is_frozen, lambda plan, _: plan.has_load_balancer and plan.policy == "health_aware"),
+        *without_a_budget,
+        seeds=OVERLOAD_SEEDS,
+    ),
+    "a_slow_login_counts_as_stuck": Bug(
+        "load.logins",
+        all_of(suffers("overload", variant="restart", seconds=8), lambda plan, _: plan.user),
+        returning("client.auth.login_check.LoginChecks.is_stuck", value=True),
+        *without_a_budget,
+        seeds=OVERLOAD_SEEDS,
     ),
     "client_is_impatient": Bug(
         "regret.calls",

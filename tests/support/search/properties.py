@@ -1,14 +1,20 @@
-"""The four properties together."""
+"""The five properties together."""
 
 import traceback
 
-from . import liveness, recovery, regret, safety
+from . import liveness, load, recovery, regret, safety
 from .record import Violation
 
-PROPERTIES = {"safety": safety, "liveness": liveness, "recovery": recovery, "regret": regret}
+PROPERTIES = {
+    "safety": safety,
+    "liveness": liveness,
+    "recovery": recovery,
+    "load": load,
+    "regret": regret,
+}
 
 
-def check(record, names=("safety", "liveness", "recovery")):
+def check(record, names=("safety", "liveness", "recovery", "load")):
     """Return a run's violations of the named properties."""
     if error := record.crash:
         while isinstance(error, ExceptionGroup):

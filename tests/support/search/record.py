@@ -151,6 +151,8 @@ class Record:
         self.ledger = Ledger(plan.namespace.encode())
         self.oracle = Oracle(plan)
         self.faults = []
+        self.traffic = defaultdict(list)
+        """The times of each kind of work in load.py, by host name and kind."""
         self.stops = []
         self.stop_starts = {}
         """When each ``stop`` fault began to stop each of its members."""

@@ -1,4 +1,4 @@
-"""Property 4: on the same schedule, ``health_aware`` fails no more calls than ``round_robin``.
+"""Property 5: on the same schedule, ``health_aware`` fails no more calls than ``round_robin``.
 
 Either policy can win on one schedule, so the search only reports ``totals``. ``check`` judges a
 single plan, for regression tests.

@@ -12,6 +12,8 @@ from .runner import run
 
 TWIN_SHARE = 0.2
 """The default share of the seeds that are repeated with ``round_robin``."""
+_STRICT = ("safety.", "load.")
+"""The properties that allow no violation."""
 
 
 class Result(NamedTuple):
@@ -27,7 +29,7 @@ class Result(NamedTuple):
 
 def is_bug(plan, violation):
     """Return whether a violation fails the search, however rare it is."""
-    return violation.rule.startswith("safety.") or violation.is_permanent or len(plan.faults) <= 1
+    return violation.rule.startswith(_STRICT) or violation.is_permanent or len(plan.faults) <= 1
 
 
 def distinct(plan, violations):
@@ -60,7 +62,7 @@ class Report:
         self._degraded = [
             each.seed
             for each in self._results
-            if any(not rule.startswith("safety.") for rule in each.violations)
+            if any(not rule.startswith(_STRICT) for rule in each.violations)
         ]
         # One seed in a short run is no evidence of a higher rate
         self._allowed = max(1, int(MAX_VIOLATION_RATE * len(self._results)))
@@ -80,7 +82,7 @@ class Report:
                 seeds[rule].append(result.seed)
         for rule in sorted(seeds):
             yield f"  {rule}: {_listed(seeds[rule])}"
-        yield f"Bugs (safety, a single fault, or no recovery): {_listed(self._bugs) or 'none'}"
+        yield f"Bugs (safety, load, a single fault, no recovery): {_listed(self._bugs) or 'none'}"
         yield (
             f"Liveness and recovery: {degraded} of {count} seeds ({degraded / count:.2%}),"
             f" with {self._allowed} allowed"

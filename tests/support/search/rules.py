@@ -77,6 +77,9 @@ RULES = {
     "recovery.slow_response": "A watch gets an event that is slow to prepare, in three attempts.",
     "recovery.rotation": "Ejected members return to the rotation.",
     "recovery.leader": "Writes return to the leader.",
+    "load.requests": "A client adds few requests of its own, and fewer while nobody responds.",
+    "load.connections": "A client opens few connections, and fewer while nobody responds.",
+    "load.logins": "With any policy, a client waits for a slow login instead of repeating it.",
     "regret.calls": "health_aware does not fail materially more calls than round_robin.",
     # server/clusters.md
     "recovery.cluster": "Every member serves again after the repair.",

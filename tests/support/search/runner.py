@@ -14,6 +14,7 @@ from tests.support.client.slow_responses import SLOW_VALUE, slow_responses
 from tests.support.consistency.model import Put
 from tests.support.preemption import preempting_at_functions
 
+from . import load
 from .etcd_behavior import awaiting_token_indexes, dropping_proposals
 from .faults import inject
 from .features.reads import streaming_small_scans
@@ -50,6 +51,7 @@ def run(plan, *, faults_only=False, original=None):
         with cleanup.enter_context(ExitStack()) as patches:  # a hung scenario never unwinds
             patches.enter_context(_recording_commits(world))
             patches.enter_context(_recording_addresses(world))
+            patches.enter_context(load.recording(world))
             await _run_phases(world, faults_only)
         assert not asyncio.get_running_loop().has_spun, "a client or a member ran a busy loop"
 

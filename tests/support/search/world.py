@@ -11,6 +11,7 @@ from etcd_pinwheel.testing import LocalMemberError
 
 from .blocking import THREAD_NAME, TaskThreads
 from .limits import DETECTION_SECONDS, RECOVERY_SECONDS
+from .load import OPENED
 from .proxies import GATEWAY_HEADER
 from .record import BreakerOpen
 
@@ -153,6 +154,7 @@ class SearchCluster:
 
     def client(self, app):
         """Create an application's client. Every client under test comes from here."""
+        self.record.traffic[app.name, OPENED].append(self.now)
         create = self._threads.new_client if app.is_blocking else AsyncClient
         return create(**self.settings(app))
 
