@@ -3,9 +3,9 @@
 Silence may mean a faulty member, which more work can get past, or an overload, which more work
 prolongs. Canceling does not take the cost back, because etcd still finishes the work.
 
-Rule 1: evidence. A wait that the cluster's latency explains justifies nothing, except a few tries
-behind one address. If a later request has overtaken a longer wait, the fault is local, and the work
-is free.
+Rule 1: evidence. A wait that the cluster's latency explains justifies nothing, except trials
+behind one address, where that latency may be one member's. If a later request has overtaken a
+longer wait, the fault is local, and the work is free.
 
 Rule 2: reserve. Otherwise, the work draws on a small reserve, which is enough to find the member
 that still responds. Behind one address, each try is a random draw, so those may overdraw it.
@@ -15,6 +15,9 @@ trial tells a dead path from a slow cluster.
 
 Rule 4: refill. Each response refills a part of the budget, and all of it once the cluster is prompt
 again. Hedges only save time, so they have to be earned first, and stop when the reserve is spent.
+
+Rule 5: stalls. Streams need no disk, so their prompt responses do not disprove slow calls. They do
+end a stall that has silenced the streams too, which is all the evidence that an idle client gets.
 
 First attempts and due lease renewals never ask the budget.
 """
@@ -52,8 +55,6 @@ RESERVE: Final = 4.0
 OVERDRAFT: Final = 30.0
 """The limit for random draws. It covers six connections. If a load balancer chooses among three
 members at random, all of them land on the faulty one in 1 of 729 cases."""
-SLOW_OVERDRAFT: Final = 15.0
-"""The same while responses are slow, which may be the fault of the one member that sends them."""
 COSTS: Final = {
     Work.RETRY: 1.0,
     Work.CHECK: 1.0,
@@ -70,8 +71,8 @@ MAX_SAVED_HEDGES: Final = 10.0
 TRIAL_GROWTH: Final = 3.0
 """The factor by which each piece of work extends the interval of its kind. That starts at 3 s for
 each RPC that the work costs."""
-MIN_DRAW_SECONDS: Final = 2.5
-DRAW_GROWTH: Final = 1.25
+MIN_DRAW_SECONDS: Final = 3.0
+DRAW_GROWTH: Final = 1.2
 """The same for random draws, once the overdraft is spent. Nothing else shows that a member behind
 the load balancer has recovered, so their intervals grow slowly."""
 MAX_TRIAL_SECONDS: Final = 10.0
@@ -94,7 +95,7 @@ class Budget:
     random number between 0 and 1.
     """
 
-    __slots__ = ("_draw", "_trials", "cluster", "saved_hedges", "spent")
+    __slots__ = ("_draw", "_stalled_at", "_trials", "_was_late", "cluster", "saved_hedges", "spent")
 
     def __init__(self, draw: Callable[[], float], prompt_seconds: float = OVERLOAD_SECONDS) -> None:
         self._draw = draw
@@ -104,6 +105,10 @@ class Budget:
         self.saved_hedges = 0.0
         self._trials: dict[tuple[Work, bool], _Trial] = {}
         """The next trial of each kind, for direct work and for random draws."""
+        self._stalled_at = -inf
+        """The last sign of a stall, unless it has ended or a later request was slow."""
+        self._was_late = False
+        """Whether the last response on a stream was."""
 
     @property
     def is_exhausted(self) -> bool:
@@ -119,14 +124,18 @@ class Budget:
             now: Monotonic time in seconds.
             is_draw: Whether a load balancer chooses the member, so that a repetition may help.
         """
+        if work in (Work.STREAM, Work.RECONNECT):
+            self._stalled_at = now
         if self.cluster.explains(now - since, now):
-            may_draw = is_draw and self.spent + COSTS[work] <= SLOW_OVERDRAFT
-            return may_draw and self.allows_trial(work, now, is_draw=True)
+            return is_draw and self._allows_trial(work, now, is_draw=True, is_covered=False)
         return self.cluster.has_overtaken(since) or self.allows_trial(work, now, is_draw=is_draw)
 
     def allows_trial(self, work: Work, now: float, *, is_draw: bool = False) -> bool:
         """Apply rules 2 and 3 alone, for work that has its own evidence."""
         is_covered = self.spent + COSTS[work] <= (OVERDRAFT if is_draw else RESERVE)
+        return self._allows_trial(work, now, is_draw=is_draw, is_covered=is_covered)
+
+    def _allows_trial(self, work: Work, now: float, *, is_draw: bool, is_covered: bool) -> bool:
         last = self._trials.get((work, is_draw), _FIRST_TRIAL)
         if not is_covered and now < last.allowed_at:
             return False
@@ -152,18 +161,32 @@ class Budget:
 
     def responded(self, seconds: float, now: float) -> None:
         """Record the response to a small request that took this long."""
-        self.cluster.measure(seconds, now)
+        cluster = self.cluster
+        cluster.measure(seconds, now)
+        is_overloaded = cluster.is_overloaded(now)
+        if not is_overloaded or cluster.prompt_seconds < seconds < now - self._stalled_at:
+            self._stalled_at = -inf
         if self.spent:
             self.spent = max(self.spent - EARNED_PER_RESPONSE, 0.0)
-            if not (self.spent and self.cluster.is_overloaded(now)):
+            if not (self.spent and is_overloaded):
                 self.refill()
 
     def responded_locally(self, seconds: float, now: float) -> None:
-        """Record a response that needs neither disk nor peers. A prompt one proves little."""
+        """Record a response that needs no disk. A prompt one proves little."""
         if seconds > self.cluster.prompt_seconds:
             self.responded(seconds, now)
+            self._stalled_at = now
         else:
             self.cluster.shorten_memory()
+
+    def stream_responded(self, seconds: float, now: float) -> bool:
+        """Apply rule 5. Return whether to ask again soon, because a stall may have just ended."""
+        was_late, self._was_late = self._was_late, seconds > self.cluster.prompt_seconds
+        if self._was_late or self._stalled_at == -inf:
+            self.responded_locally(seconds, now)
+            return self._was_late and not was_late
+        self.responded(seconds, now)
+        return self._stalled_at > -inf
 
     def refill(self) -> None:
         """Restore the whole budget, because the cluster responds in time."""

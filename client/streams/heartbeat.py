@@ -45,7 +45,7 @@ from .stream import (
     SendMessage,
     StreamView,
 )
-from .throttle import Throttle
+from .throttle import ASK_AGAIN_SECONDS, Throttle
 from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations
 from .watcher import NO_ID, Watcher
 
@@ -123,6 +123,8 @@ class Heartbeat:
         self._tries = 0
         self._raced_at = -inf
         self._throttle = Throttle()
+        self._needs_response = False
+        """Whether the next check is to show the budget that a stall has ended."""
         self._winner = 0
         self.is_winner_etcd = False
         """Whether the rival that passed leads to a member rather than to grpc-proxy."""
@@ -153,9 +155,10 @@ class Heartbeat:
         """Record a message. Only the header of a response has the member's current revision."""
         # The wait for an ignored progress request is not latency
         asked_at = max(self._asked_at, self._pinged_at) if message.created else self._asked_at
-        is_response = message.watch_id == NO_ID  # events may be late because they are large
+        delay = ASK_AGAIN_SECONDS if self._tries else inf
+        is_response = message.created or message.watch_id == NO_ID  # an event may just be large
         if is_response and self._heard_at < self._asked_at <= now:
-            self._throttle.responded(now - asked_at)
+            delay = self._throttle.responded(now - asked_at)
         self._heard_at = now
         if message.created:
             self._member_id = message.header.member_id
@@ -173,6 +176,8 @@ class Heartbeat:
         elif not self._is_behind:
             self._latency.sustain(now - asked_at, now)
             self.rest(now)
+        if self._step is _Step.ASK and delay < inf:
+            self.due_at, self._needs_response = min(self.due_at, now + delay), True
 
     def member_responded(self, member_id: int, now: float) -> None:
         """Record the result of ReadMemberId, which may show that the stream is only busy."""
@@ -221,8 +226,9 @@ class Heartbeat:
         takes_progress = self._creations.profile in (Profile.ETCD, Profile.EMULATION)
         if request := takes_progress and self._progress.heartbeat(now):
             self._do(request)
-        if not request or self._progress.is_ignored:
+        if not request or self._progress.is_ignored or self._needs_response:
             self._ping(now)
+        self._needs_response = False
         if view.has_proxy and watcher and now >= self._refresh_at:
             self._refresh_at = now + max(REFRESH_SECONDS, self._interval_seconds)
             self._do(RefreshRevision(watcher.request.key))

@@ -333,8 +333,10 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             self._check_revision(stream, message.header.revision)
         busy_seconds = now - stream.silent_since
         request = stream.responded(message.ID, now)
+        ask_by = _NEVER
         if request is not None:
             self._demand.record_response(busy_seconds)
+            ask_by = now + self.view.throttle.responded(busy_seconds)
             if not stream.number and (self._rivals or self._is_slow):
                 self._is_slow = now - request.sent_at > self._timeout_seconds
                 self._end_race()
@@ -347,7 +349,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             if message.TTL <= 0:
                 self._end(renewal, LossReason.EXPIRED)
             elif request is not None:
-                self._prolong(renewal, message.TTL, request.sent_at, now)
+                self._prolong(renewal, message.TTL, request.sent_at, ask_by, now)
         if self._backlog:
             self._grow(now)
 
@@ -357,10 +359,13 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             self._do(SUSPECT_RESTORE)
         stream.revision = revision
 
-    def _prolong(self, renewal: Renewal, ttl_seconds: int, sent_at: float, now: float) -> None:
+    def _prolong(
+        self, renewal: Renewal, ttl_seconds: int, sent_at: float, ask_by: float, now: float
+    ) -> None:
         if sent_at >= renewal.renewed_at:  # otherwise a faster stream has overtaken this one
             timeout_seconds = renewal.response_timeout_seconds
             renewal.record_response(ttl_seconds, sent_at)
+            renewal.next_send = min(renewal.next_send, ask_by)
             if renewal.response_timeout_seconds != timeout_seconds:
                 self._count_timeout(renewal.response_timeout_seconds, 1)
                 self._count_timeout(timeout_seconds, -1)

@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple
+from math import inf
+from typing import Final, NamedTuple
 
 from ...balancers.budget import Budget, Work
+
+ASK_AGAIN_SECONDS: Final = 0.3
+"""The delay of the request that shows whether a stall has ended. Without one, it would slip through
+before a member with a CPU quota is throttled again."""
 
 
 class Throttle(NamedTuple):
@@ -21,10 +26,11 @@ class Throttle(NamedTuple):
         now = self.clock()
         return self.budget.allows(Work.STREAM, now - waited_seconds, now, is_draw=has_proxy)
 
-    def responded(self, seconds: float) -> None:
-        """Record a response that a member has sent by itself, after this long."""
-        if self.budget is not None:
-            self.budget.responded_locally(seconds, self.clock())
+    def responded(self, seconds: float) -> float:
+        """Record a response after this long. Return the most that the next request should wait."""
+        if self.budget is not None and self.budget.stream_responded(seconds, self.clock()):
+            return ASK_AGAIN_SECONDS
+        return inf
 
     def suspect_after(self, min_seconds: float) -> float:
         """Return a time limit for a response, which grows while the cluster is slow."""

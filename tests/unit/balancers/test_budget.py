@@ -72,10 +72,12 @@ def test_being_overtaken_is_no_evidence_within_the_usual_latency(budget):
     assert budget.allows(Work.RETRY, 0.4, 4.5)
 
 
-def test_a_slow_member_behind_one_address_justifies_only_a_few_draws(budget):
+def test_a_slow_member_behind_one_address_justifies_only_trials(budget):
     budget.responded(10, 0)
     assert not allowed(budget, Work.CONNECTION, seconds=50)
-    assert len(allowed(budget, Work.CONNECTION, seconds=50, is_draw=True)) == 3
+    assert allowed(budget, Work.CONNECTION, seconds=10, is_draw=True) == pytest.approx(
+        [0, 3, 6.6], abs=0.1
+    )
 
 
 def test_one_prompt_response_after_a_stall_restores_failover(budget):
@@ -129,6 +131,25 @@ def test_a_local_response_counts_only_if_it_is_late(budget):
     assert budget.is_exhausted
     budget.responded_locally(0.5, 1)
     assert budget.cluster.is_overloaded(1)
+
+
+def test_two_prompt_responses_on_a_stream_end_a_stall(budget):
+    allowed(budget, Work.STREAM, seconds=5)
+    assert budget.stream_responded(5, 5)
+    budget.responded(4, 5)
+    assert [budget.stream_responded(0.01, now) for now in (5.3, 5.6)] == [True, False]
+    assert budget.spent == budget.cluster.is_overloaded(5.6) == 0
+
+
+def test_prompt_streams_do_not_disprove_slow_disks(budget):
+    budget.stream_responded(1, 0)
+    budget.responded(1, 2)
+    assert not any(budget.stream_responded(0.01, now) for now in (3, 4, 5))
+    assert budget.cluster.is_overloaded(5)
+
+
+def test_a_stream_that_stays_slow_is_asked_again_only_once(budget):
+    assert [budget.stream_responded(1, now) for now in (1, 3, 5)] == [True, False, False]
 
 
 def test_a_reconnect_is_also_the_trial_of_extra_connections(budget):
