@@ -114,11 +114,18 @@ class TokenRejections:
     """The number of rejections of the current token."""
     _last_at: float | None = None
     _seconds: float = 0.0
+    _discarded: Token | None = None
 
-    def add(self, now: float) -> bool:
-        """Record a rejection, and return whether to retry."""
-        if self._last_at is not None:
-            self._seconds += min(now - self._last_at, MAX_REJECTION_GAP_SECONDS)
+    def add(self, now: float, discarded: Token | None = None) -> bool:
+        """Record a rejection, and return whether to retry.
+
+        ``discarded`` is its token, if the client has given that up. Racing attempts may all carry
+        it, and their rejections say nothing about its successor.
+        """
+        is_known = discarded is not None and discarded is self._discarded
+        self._discarded = discarded or self._discarded
+        if self._last_at is not None and not is_known:
+            self._seconds += min(max(now - self._last_at, 0.0), MAX_REJECTION_GAP_SECONDS)
         self._last_at = now
         self.count += 1
         return self._seconds < MAX_REJECTION_SECONDS

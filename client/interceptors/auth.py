@@ -152,7 +152,8 @@ class AuthInterceptor(Interceptor):
             return False
         if token is not None:
             self.invalidate(token, endpoint, text, now)
-        may_retry, delay = rejections.add(now), rejections.pause_seconds
+        discarded = None if token is self._session.token else token
+        may_retry, delay = rejections.add(now, discarded), rejections.pause_seconds
         if not may_retry or now + delay > call.deadline - MIN_ATTEMPT_SECONDS:
             if rejections.is_persistent or state.may_have_written:
                 return False

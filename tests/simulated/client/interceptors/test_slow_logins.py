@@ -1,14 +1,15 @@
 """A login that takes longer than the call that starts it."""
 
 import asyncio
-from contextlib import suppress
+from contextlib import AsyncExitStack, suppress
 from contextvars import ContextVar
 
 import pytest
 
-from etcd_pinwheel import CallError, NoLeader, NotSent
+from etcd_pinwheel import AsyncClient, CallError, NoLeader, NotSent
 from etcd_pinwheel.client.interceptors import Interceptor
 from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE
+from etcd_pinwheel.testing import simulate
 from tests.support.client.interceptors import interceptor
 from tests.support.faults.simulated import followers, simulated
 from tests.support.secured.simulated import ROOT, enable_auth
@@ -92,3 +93,26 @@ async def test_a_call_reports_why_its_login_keeps_being_rejected(cluster, connec
     with pytest.raises(NoLeader) as caught:
         await connect(member.endpoint, **ROOT).get("k", timeout=1)
     assert caught.value.rpc == AUTH_AUTHENTICATE.path
+
+
+def test_racing_attempts_with_one_old_token_do_not_blame_the_password(tmp_path):
+    async def scenario(cluster):
+        await enable_auth(cluster)
+        async with AsyncExitStack() as stack:
+            clients = [
+                await stack.enter_async_context(AsyncClient(cluster.endpoints, **ROOT))
+                for _ in range(12)
+            ]
+            for etcd in 5 * clients:
+                await etcd.get("k")
+            await asyncio.sleep(2)
+            await clients[0].auth.add_role("new")
+            for member, round_trip in zip(cluster, (2.4, 2.7, 2.985), strict=True):
+                cluster.delay(cluster.app, member, round_trip / 2)
+                member.slow_disk(0.4)
+            return await asyncio.gather(*(e.get("k") for e in clients), return_exceptions=True)
+
+    (key := tmp_path / "key").write_text("k" * 64)
+    flags = [f"--auth-token=jwt,sign-method=HS256,priv-key={key},ttl=1h"]
+    for seed in range(3):
+        assert {type(each) for each in simulate(scenario, seed=seed, flags=flags)} == {NotSent}
