@@ -69,6 +69,9 @@ class TokenChecks:
         self._clock = dispatcher.clock
         self._metadata = metadata
         self._allowed_at: WeakKeyDictionary[Stub, float] = WeakKeyDictionary()
+        self._hung_checks = 0
+        """The checks in a row that have hung. A proxy may send a few to one hung member, and may
+        close each connection before that has seen enough."""
         self.awaited: dict[Stub, float] = {}
         """The new connections with a check in flight, and until when their requests wait for it."""
 
@@ -128,11 +131,10 @@ class TokenChecks:
             if self.awaited.pop(connection, None) or connection in token.rejected_by:
                 self._dispatcher.announce()
 
-        tries = PROXY_TRIES if connection.has_proxy else 1
-        flow = with_metadata(self._check(connection, token, tries), self._metadata)
+        flow = with_metadata(self._check(connection, token), self._metadata)
         self._dispatcher.spawn(flow, end, failed=lambda _: None)
 
-    def _check(self, connection: Stub, token: Token, tries: int) -> Flow[None]:
+    def _check(self, connection: Stub, token: Token) -> Flow[None]:
         """Send an empty transaction, which a member serves locally after it has checked a token."""
         empty = Send(connection, KV_TXN, TxnRequest(), CHECK_SECONDS, token.metadata)
         try:
@@ -142,9 +144,11 @@ class TokenChecks:
         if type(request := outcome) is InFlight:
             try:
                 hangs = yield from self._hangs(connection, request)
-                if hangs and tries > 1:  # a proxy may have sent only the first to a hung member
-                    return (yield from self._check(connection, token, tries - 1))
+                self._hung_checks += hangs
+                if hangs and connection.has_proxy and self._hung_checks < PROXY_TRIES:
+                    return (yield from self._check(connection, token))
                 if hangs:
+                    self._hung_checks = 0
                     token.rejected_by.add(connection)
                     self._login.renew_if_rejected(connection)  # before it hangs on other members
                     self._on_hang()
@@ -152,6 +156,7 @@ class TokenChecks:
             finally:
                 request.cancel()
         if isinstance(outcome, TxnResponse):
+            self._hung_checks = 0
             token.known_to.add(connection.url)
         elif isinstance(outcome, AttemptFailed) and outcome.text in TOKEN_REJECTIONS:
             token.on_rejection(connection, self._clock())
