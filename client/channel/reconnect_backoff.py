@@ -60,6 +60,7 @@ class ReconnectBackoff:
         """The number of consecutive failures."""
         self._up_since: float | None = None
         self._early_until = -math.inf
+        self._eager_seconds = EAGER_SECONDS
         self._ended = -math.inf
         """When the latest attempt failed."""
         self.due: float | None = None
@@ -86,6 +87,7 @@ class ReconnectBackoff:
     def begin(self, now: float, handshake_seconds: float = 0.0) -> None:
         """Record the start of an attempt, whose handshake may have a longer time limit."""
         self.due = self._up_since = None
+        self._eager_seconds = EAGER_SECONDS
         self.deadline = now + max(self._attempt_timeout_seconds, handshake_seconds + REPORT_SECONDS)
         self._early_until = now + 0.9 * self.connect_seconds
         is_longer = handshake_seconds > self.connect_seconds
@@ -109,12 +111,13 @@ class ReconnectBackoff:
     def handshake_completed(self) -> None:
         """Lift the attempt's deadline, because the cluster ID check has its own."""
         self.deadline = math.inf
+        self._eager_seconds = STEADY_SECONDS  # a failed check, unlike a refusal, costs the member
 
     def succeed(self, now: float) -> None:
         """Record that the endpoint is connected."""
         self.due = None
         self.deadline = math.inf
-        self._up_since = now
+        self._up_since, self._eager_seconds = now, EAGER_SECONDS
 
     def fail(self, now: float) -> None:
         """Record that an attempt failed, or that a connection was lost."""
@@ -131,4 +134,4 @@ class ReconnectBackoff:
     def bring_forward(self, now: float) -> None:
         """Start the next attempt as soon as allowed, because a call needs the endpoint."""
         if self.due is not None:
-            self.due = min(self.due, max(now, self._ended + EAGER_SECONDS))
+            self.due = min(self.due, max(now, self._ended + self._eager_seconds))
