@@ -263,6 +263,7 @@ class Http2Stream:
         self._parse = rpc.reply.FromString
         wire.http2.start(call)
         wire.flush_soon()
+        wire.expect_response(monotonic())
 
     @property
     def missing_bytes(self) -> int:

@@ -219,7 +219,11 @@ class Wire(asyncio.Protocol):
         self.expires_at = deadline
         now = monotonic()
         self._expiry = self.loop.call_later(max(deadline - now, 0.0), self._expire)
-        if self._check_at > now + EARLY_PING_SECONDS:  # the first call after an idle period
+        self.expect_response(now)
+
+    def expect_response(self, now: float) -> None:
+        """Bring the keepalive check forward for the first call or stream after an idle period."""
+        if self._check_at > now + EARLY_PING_SECONDS and self._transport is not None:
             self._check_alive_at(now + EARLY_PING_SECONDS, now)
 
     def _expire(self) -> None:
