@@ -58,8 +58,11 @@ def is_login_failure(error: Exception) -> bool:
 class Login:
     """The token that a client's calls, streams and checks share."""
 
-    def __init__(self, source: Source, dispatcher: Dispatcher, budget: Budget) -> None:
+    def __init__(
+        self, source: Source, dispatcher: Dispatcher, budget: Budget, *, is_patient: bool = True
+    ) -> None:
         self.source = source
+        self._response_seconds = RESPONSE_SECONDS * is_patient
         self._budget = budget
         self.check_tokens: dict[str, Token | None] = {}
         """The result of the last :meth:`log_in_on` for each URL, or None if it has none."""
@@ -241,7 +244,7 @@ class Login:
         if self._clock() - ended_at < REUSE_SECONDS:
             return response
         attempt.connection, attempt.sent_at = step.subchannel, self._clock()
-        seconds = step.timeout_seconds and max(step.timeout_seconds, RESPONSE_SECONDS)
+        seconds = step.timeout_seconds and max(step.timeout_seconds, self._response_seconds)
         try:
             return (yield step._replace(timeout_seconds=seconds))
         except AttemptFailed:

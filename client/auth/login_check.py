@@ -2,12 +2,16 @@
 
 etcd finishes hashing a password even if the login is canceled, and all clients lose their tokens at
 the same time. A login that is merely slow must therefore not be repeated. But its member may also
-be hung or partitioned. Quorum checks tell these cases apart, whenever the login's age has doubled.
+be hung or partitioned. Quorum checks tell these cases apart, one at a time.
 
-Rule 1: the login's own member must fail a check. Behind one address, that member cannot be asked.
+Rule 1: the login's own member must fail a check. If a proxy may choose the member, any of several
+checks must fail.
 
 Rule 2: another check must pass promptly. A member that is busy with passwords is late with
 everything, and would only get busier.
+
+Rule 3: if the checks of rule 1 pass at once, no password is waiting. Then an election has dropped
+the login, or the proxy has stopped using its member.
 """
 
 from __future__ import annotations
@@ -17,18 +21,23 @@ from math import inf
 from typing import Any, Final, TypeAlias
 
 from ...balancers.budget import Budget, Work
-from ...balancers.timing import LATENCY_MULTIPLE
+from ..error_handler.attempt_timeouts import PROXY_TRIES
 from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import Stub
 
-OWN_SHARE: Final = 1 / 2
-OTHER_SHARE: Final = OWN_SHARE / LATENCY_MULTIPLE
-"""The time limits of the two checks, as shares of the login's age."""
-ONLY_SHARE: Final = 1 / 30
-"""The limit of the second check without the first. Where logins queue up, it takes longer."""
+OWN_SHARE: Final = 3 / 4
+OTHER_SHARE: Final = 1 / 4
+"""The time limits of rules 1 and 2, as shares of the login's age. Busy members differ by less."""
+MIN_OTHER_SHARE: Final = 1 / 30
+"""The share that counts as prompt at any distance. Where logins queue up, a check takes longer."""
+PAUSE_SHARE: Final = 1 / 4
+"""The share of the age that passes before the next checks. These may have been unlucky."""
+IDLE_SECONDS: Final = 0.05
+MIN_IDLE_AGE_SECONDS: Final = 2.0
+"""The limits of rule 3. A younger login may only have an expensive hash."""
 
 CheckQuorum: TypeAlias = Callable[[Any, float, Callable[[bool], None]], None]
-"""Starts a quorum check on a connection, with a timeout, and reports whether it has passed."""
+"""Sends one quorum check on a connection, with a timeout, and reports whether it has passed."""
 
 
 class LoginChecks:
@@ -46,38 +55,64 @@ class LoginChecks:
         self._budget = budget
         self._connections = connections
         self._check_quorum = check_quorum
-        self._checks = 0
-        self._checked_at = -inf
+        self._rounds = 0
+        self._checked_at = self._check_at = -inf
+        """When the last checks began, and when the next ones for the same login may."""
         self._stuck_at = -inf
         """When the checks began that found a login stuck, until that has led to another one."""
 
     def is_stuck(self, connection: Stub, sent_at: float) -> bool:
-        """Return True once per check that justifies a second login. Start a check if one is due."""
-        clock = self._dispatcher.clock
+        """Return True once per finding that justifies a second login. Start checks when due."""
         with self._dispatcher.lock:
-            age = (now := clock()) - sent_at
+            now = self._dispatcher.clock()
+            others = [each for each in self._connections() if each is not connection]
+            may_have_proxy = connection.has_proxy or not others
             if self._stuck_at > sent_at:
                 self._stuck_at = -inf
-                return self._budget.allows_trial(Work.LOGIN, now, is_draw=connection.has_proxy)
-            if age < 2 * (self._checked_at - sent_at):
+                return self._budget.allows_trial(Work.LOGIN, now, is_draw=may_have_proxy)
+            if self._checked_at > sent_at and now < self._check_at:
                 return False
-            self._checks, self._checked_at = self._checks + 1, now
-            others = [each for each in self._connections() if each is not connection]
-            other = others[self._checks % len(others)] if others else connection
-            is_blind = other is connection or connection.has_proxy
+            self._rounds, self._checked_at, self._check_at = self._rounds + 1, now, inf
+        other = others[self._rounds % len(others)] if others else connection
+        self._check(connection, other, now - sent_at, may_have_proxy=may_have_proxy)
+        return False
 
-        def check_other(is_own_well: bool) -> None:
-            if not is_own_well:
-                started = clock()
-                self._check_quorum(other, age, lambda has_passed: conclude(has_passed, started))
+    def _check(self, own: Stub, other: Stub, age: float, *, may_have_proxy: bool) -> None:
+        """Apply the rules to a login of this age."""
+        began, clock = self._checked_at, self._dispatcher.clock
+        tries = PROXY_TRIES if may_have_proxy else 1
+        prompt_seconds = min(OTHER_SHARE * age, self._budget.cluster.prompt_seconds)
+        prompt_seconds = max(prompt_seconds, MIN_OTHER_SHARE * age)
 
-        def conclude(has_passed: bool, started: float) -> None:
-            if has_passed and clock() - started <= (ONLY_SHARE if is_blind else OTHER_SHARE) * age:
-                self._stuck_at = now
+        def check_other(has_failed: bool) -> None:
+            if has_failed:
+                self._find(True, other, prompt_seconds, min(tries, 2), conclude)
+            else:
+                conclude(age >= MIN_IDLE_AGE_SECONDS and clock() - began <= IDLE_SECONDS)
+
+        def conclude(is_stuck: bool) -> None:
+            if self._checked_at == began:
+                self._check_at = clock() + PAUSE_SHARE * age
+            if is_stuck:
+                self._stuck_at = began
                 self._dispatcher.announce()
 
-        if is_blind:
-            check_other(False)
-        else:
-            self._check_quorum(connection, OWN_SHARE * age, check_other)
-        return False
+        self._find(False, own, OWN_SHARE * age, tries, check_other)
+
+    def _find(
+        self,
+        result: bool,
+        connection: Stub,
+        seconds: float,
+        tries: int,
+        then: Callable[[bool], None],
+    ) -> None:
+        """Report whether one of these consecutive checks has that result."""
+
+        def checked(has_passed: bool) -> None:
+            if has_passed is result or tries == 1:
+                then(has_passed is result)
+            else:
+                self._find(result, connection, seconds, tries - 1, then)
+
+        self._check_quorum(connection, seconds, checked)

@@ -94,7 +94,9 @@ class Channel:
         if credentials is not None:
             from ..auth import login
 
-            self.login = login.Login(credentials, dispatcher, budget)
+            self.login = login.Login(
+                credentials, dispatcher, budget, is_patient=patience.for_logins
+            )
         self.history = history = History(dispatcher, cluster_id or 0)
         history.subscribe(self._history_changed)
         self.checks = Checks(

@@ -22,6 +22,8 @@ class Patience(NamedTuple):
 
     for_handshakes: bool = False
     for_pings: bool = False
+    for_logins: bool = False
+    """With any policy, but only with pings. Without them, only a timeout reveals a hung member."""
 
 
 NO_PATIENCE: Final = Patience()

@@ -116,6 +116,7 @@ def _patience(config: Config) -> Patience:
     return Patience(
         for_handshakes=is_omitted(config, "connect_timeout"),
         for_pings=is_omitted(config, "keepalive_time") and is_omitted(config, "keepalive_timeout"),
+        for_logins=config.keepalive_time is not None,
     )
 
 

@@ -226,7 +226,7 @@ class Race:
             return now
         due_at = self._retry_at(used, advanced_at, now)
         if now >= due_at and not self._is_approved:
-            if not self._may_race(used, now):
+            if call.deadline - now < MIN_ATTEMPT_SECONDS or not self._may_race(used, now):
                 return min(stalls_at, now + RECHECK_SECONDS)
             self._state.add_overdue(used)
             self._ask_policy(now)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from ....balancers.budget import Budget
+from ....balancers.budget import Budget, Work
 from ....balancers.timing import overdue_after
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
@@ -60,7 +60,7 @@ class Checks:
         has_certificate: bool,
     ) -> None:
         self._dispatcher = dispatcher
-        self._cluster = budget.cluster
+        self._budget = budget
         self.metadata = metadata
         """The client's ``metadata`` setting, which every check carries."""
         self.tokens: TokenChecks | None = None
@@ -86,10 +86,11 @@ class Checks:
         then: Callable[[T], None],
         failed: Callable[[str], T],
         seconds: float = CHECK_TIMEOUT_SECONDS,
+        quick_tries: int = QUICK_TRIES,
     ) -> None:
         """Run a check, and pass its result to ``then``. ``failed`` builds it if it cannot start."""
         flow = check(Requests(subchannel, seconds, *self._shared))
-        flow = wrap_steps(flow, partial(self._execute, subchannel))
+        flow = wrap_steps(flow, partial(self._execute, subchannel, quick_tries))
         if self.tokens:
             flow = self.tokens.guard(flow)
         self._dispatcher.spawn(with_metadata(flow, self.metadata), then, lambda e: failed(cause(e)))
@@ -101,14 +102,14 @@ class Checks:
             health = yield from check_quorum(requests, require_leader=False)
             return health.answered and health.has_leader
 
-        self.start(check, subchannel, then, lambda _: False, seconds)
+        self.start(check, subchannel, then, lambda _: False, seconds, quick_tries=0)
 
-    def _execute(self, subchannel: Subchannel, step: Step) -> Flow[Any]:
+    def _execute(self, subchannel: Subchannel, quick_tries: int, step: Step) -> Flow[Any]:
         """Send a check's request, and note which member has responded."""
         if type(step) is not Send or step.rpc is AUTH_AUTHENTICATE or step.overdue_after:
             return (yield step)
         seconds = min(overdue_after(self._last_seconds, QUICK_SECONDS), MAX_QUICK_SECONDS)
-        tries = QUICK_TRIES if subchannel.has_proxy else 0
+        tries = quick_tries if subchannel.has_proxy else 0
         while True:
             started = self._dispatcher.clock()
             try:
@@ -121,10 +122,13 @@ class Checks:
                     raise AttemptFailed(Code.UNAVAILABLE, failed.text or failed.code.name) from None
                 if not (tries and is_unanswered(failed)):
                     raise
+                is_silent, now = failed.code is Code.DEADLINE_EXCEEDED, self._dispatcher.clock()
+                if is_silent and not self._budget.allows(Work.CHECK, started, now, is_draw=True):
+                    tries = 1
             step, tries = step._replace(subchannel=subchannel), tries - 1  # not an EarlyCall again
         with self._dispatcher.lock:
             self._last_seconds = self._dispatcher.clock() - started
-            self._cluster.reached(started)
+            self._budget.cluster.reached(started)
             if header := getattr(response, "header", None):
                 subchannel.observe_member(header.member_id)
         return response

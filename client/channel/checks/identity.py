@@ -86,10 +86,10 @@ def _ask_as_user(requests: Requests, round_trip: float) -> Flow[Any]:
     """
     if (login := requests.login) is None:
         return None
-    for token in filter(None, (requests.token(), login.check_tokens.get(requests.subchannel.url))):
-        seconds = min(requests.seconds, token.hangs_after(round_trip))
+    for known in filter(None, (requests.token(), login.check_tokens.get(requests.subchannel.url))):
+        seconds = min(requests.seconds, known.hangs_after(round_trip))
         with suppress(AttemptFailed):
-            return (yield requests._replace(seconds=seconds).send(KV_TXN, token.metadata))
+            return (yield requests._replace(seconds=seconds).send(KV_TXN, known.metadata))
     with suppress(AttemptFailed, CallError):
         if login.username is not None:
             return (yield from login.log_in_on(requests.subchannel, requests.seconds))

@@ -2,12 +2,13 @@
 
 import asyncio
 import pickle
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 
 import pytest
 
 from etcd_pinwheel import Client, Config, EtcdError, NotSent, Unauthenticated
+from etcd_pinwheel.client.auth.login import RESPONSE_SECONDS
 from etcd_pinwheel.client.config import is_omitted
 from etcd_pinwheel.server_stub.simulation import load_balancer
 from etcd_pinwheel.testing import Capacity
@@ -78,6 +79,11 @@ async def freeze(cluster, seconds):
         member.resume()
 
 
+def forget_token(etcd):
+    session = etcd._caller.channel.login.session
+    session.discard(session.token)
+
+
 async def added_by_a_freeze(cluster, connect, **settings):
     async with running_fleet(cluster, connect, **settings):
         before = cluster.received()
@@ -132,6 +138,41 @@ async def test_each_client_logs_in_once_after_all_tokens_are_lost(
         await asyncio.sleep(40)
         assert CLIENTS <= (cluster.received() - before).logins <= 1.5 * CLIENTS
         assert not any(isinstance(each, Unauthenticated) for each in fleet.errors)
+
+
+@pytest.mark.parametrize(
+    ("route", "settings"),
+    [
+        ("grpc_balancer", {}),
+        ("grpc_balancer", {"balancer": "round_robin"}),
+        (None, {"balancer": "pinned_single", "keepalive_time": None}),
+    ],
+    ids=["proxy", "proxy-historical", "no pings"],
+)
+async def test_a_login_escapes_a_hung_member(cluster, connect, route, settings):
+    async def first_response(etcd):
+        while True:
+            with suppress(EtcdError):
+                return await etcd.get("k")
+
+    await enable_auth(cluster)
+    endpoints = getattr(cluster, route)().endpoint if route else None
+    clients = [await warm(connect(endpoints, **ROOT, **settings)) for _ in range(8)]
+    for etcd in clients:
+        forget_token(etcd)
+    (member := followers(cluster)[0]).pause()
+    async with asyncio.timeout(RESPONSE_SECONDS / 2):
+        await asyncio.gather(*map(first_response, clients))
+    member.resume()
+
+
+async def test_a_login_that_an_election_has_dropped_is_repeated(cluster, connect):
+    await enable_auth(cluster)
+    clients = [await warm(connect(each.endpoint, **ROOT)) for each in followers(cluster)]
+    for etcd in clients:
+        forget_token(etcd)
+    cluster.leader().kill()
+    await asyncio.gather(*(etcd.get("k") for etcd in clients))
 
 
 def test_a_blocking_client_waits_for_its_login(etcd_cluster):
@@ -204,22 +245,37 @@ def test_omitted_time_limits_stay_omitted_in_copies():
     assert not is_omitted(explicit, "connect_timeout")
 
 
-async def test_a_nat_that_drops_every_connection_is_noticed_with_the_first_ping(
-    cluster, connect, monkeypatch
-):
+@pytest.fixture
+def relays(monkeypatch):
+    """Both directions of each connection through a simulated load balancer."""
+
     def record(relay, other):
-        relays.append(relay)
+        found.append(relay)
         forward_to(relay, other)
 
-    relays, forward_to = [], load_balancer._Relay.forward_to
+    found, forward_to = [], load_balancer._Relay.forward_to
     monkeypatch.setattr(load_balancer._Relay, "forward_to", record)
+    return found
+
+
+def behind_nat(cluster):
     fronts = [cluster.load_balancer(f"nat-{each.name}") for each in cluster]
     for front, member in zip(fronts, cluster, strict=True):
         front.backends = [member]
-    etcd = await warm(connect([each.endpoint for each in fronts]))
+    return [each.endpoint for each in fronts]
+
+
+def drop_all(relays):
+    for relay in relays:
+        relay.data_received = lambda _: None
+
+
+async def test_a_nat_that_drops_every_connection_is_noticed_with_the_first_ping(
+    cluster, connect, relays
+):
+    etcd = await warm(connect(behind_nat(cluster)))
     async with etcd.watch("k") as watch:
-        for relay in relays:
-            relay.data_received = lambda _: None
+        drop_all(relays)
         before = cluster.received().connections
         put = asyncio.create_task(etcd.put("k", "new", retry="at_least_once", timeout=8))
         await until(lambda: cluster.received().connections > before, 5.25 + PROMPT)
@@ -227,12 +283,24 @@ async def test_a_nat_that_drops_every_connection_is_noticed_with_the_first_ping(
         assert (await watch.next_event(3)).text == "new"
 
 
-async def test_failover_is_as_fast_after_a_freeze_as_before(cluster, connect, direct):
+async def test_an_idle_watch_notices_that_nat_with_its_first_rival(
+    cluster, connect, direct, relays
+):
+    etcd = await warm(connect(behind_nat(cluster)))
+    async with etcd.watch("k") as watch:
+        await asyncio.sleep(5)
+        drop_all(relays)
+        await direct.put("k", "new")
+        assert (await watch.next_event(WATCH_FAILOVER[PAUSE] + 5.25)).text == "new"
+
+
+@pytest.mark.parametrize("seconds", [3, 5, 12])
+async def test_failover_is_as_fast_after_a_freeze_as_before(cluster, connect, direct, seconds):
     etcd = await warm(connect())
     async with etcd.watch("k") as watch:
-        await freeze(cluster, 12)
+        await freeze(cluster, seconds)
         await settle(cluster)
-        await asyncio.sleep(10)
+        await asyncio.sleep(1)
         (member,) = streaming(cluster, etcd)
         if member is cluster.leader():
             await cluster.move_leader(followers(cluster)[0])
@@ -242,3 +310,14 @@ async def test_failover_is_as_fast_after_a_freeze_as_before(cluster, connect, di
         await direct.put("k", "after")
         assert (await watch.next_event(WATCH_FAILOVER[PAUSE])).text == "after"
         member.resume()
+
+
+async def test_a_lease_survives_a_dropped_connection_soon_after_a_freeze(cluster, connect, relays):
+    etcd = connect(cluster.load_balancer().endpoint)
+    async with etcd.lease(ttl=10) as lease:
+        await asyncio.sleep(2)
+        await freeze(cluster, 6)
+        await asyncio.sleep(3)
+        drop_all(relays)
+        await asyncio.sleep(15)
+        assert not lease.lost.is_set()
