@@ -179,14 +179,19 @@ class Budget:
         else:
             self.cluster.shorten_memory()
 
-    def stream_responded(self, seconds: float, now: float) -> bool:
-        """Apply rule 5. Return whether to ask again soon, because a stall may have just ended."""
+    def stream_responded(self, seconds: float, now: float, *, is_paced: bool = False) -> bool:
+        """Apply rule 5. Return whether to ask again soon, because a stall may have just ended.
+
+        With ``is_paced``, a proxy may delay the response on purpose, so a late one is no sample.
+        """
         was_late, self._was_late = self._was_late, seconds > self.cluster.prompt_seconds
-        if self._was_late or self._stalled_at == -inf:
+        if self._was_late and is_paced:
+            self._stalled_at = now if self.spent else self._stalled_at
+        elif self._was_late or self._stalled_at == -inf:
             self.responded_locally(seconds, now)
-            return self._was_late and not was_late
-        self.responded(seconds, now)
-        return self._stalled_at > -inf
+        else:
+            self.responded(seconds, now)
+        return self.spent > 0 and self._stalled_at > -inf and not (was_late and self._was_late)
 
     def refill(self) -> None:
         """Restore the whole budget, because the cluster responds in time."""

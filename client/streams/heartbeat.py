@@ -155,7 +155,7 @@ class Heartbeat:
         """Record a message. Only the header of a response has the member's current revision."""
         # The wait for an ignored progress request is not latency
         asked_at = max(self._asked_at, self._pinged_at) if message.created else self._asked_at
-        delay = ASK_AGAIN_SECONDS if self._tries else inf
+        delay = ASK_AGAIN_SECONDS if self._tries else inf  # after a race
         is_response = message.created or message.watch_id == NO_ID  # an event may just be large
         if is_response and self._heard_at < self._asked_at <= now:
             delay = self._throttle.responded(now - asked_at)

@@ -26,9 +26,10 @@ class Throttle(NamedTuple):
         now = self.clock()
         return self.budget.allows(Work.STREAM, now - waited_seconds, now, is_draw=has_proxy)
 
-    def responded(self, seconds: float) -> float:
+    def responded(self, seconds: float, *, is_paced: bool = False) -> float:
         """Record a response after this long. Return the most that the next request should wait."""
-        if self.budget is not None and self.budget.stream_responded(seconds, self.clock()):
+        budget = self.budget
+        if budget and budget.stream_responded(seconds, self.clock(), is_paced=is_paced):
             return ASK_AGAIN_SECONDS
         return inf
 

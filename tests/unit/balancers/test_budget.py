@@ -149,7 +149,13 @@ def test_prompt_streams_do_not_disprove_slow_disks(budget):
 
 
 def test_a_stream_that_stays_slow_is_asked_again_only_once(budget):
+    allowed(budget, Work.STREAM, seconds=1)
     assert [budget.stream_responded(1, now) for now in (1, 3, 5)] == [True, False, False]
+
+
+def test_responses_that_a_proxy_paces_change_nothing(budget):
+    assert not any(budget.stream_responded(each, 5, is_paced=True) for each in (3, 0.01, 3))
+    assert not budget.cluster.is_overloaded(5)
 
 
 def test_a_reconnect_is_also_the_trial_of_extra_connections(budget):
