@@ -88,10 +88,12 @@ class Responsiveness:
     is prompt now and then.
     """
 
-    __slots__ = ("_last", "_latency", "_reached_at", "prompt_seconds")
+    __slots__ = ("_last", "_latency", "_reached_at", "prompt_seconds", "round_trip_seconds")
 
     def __init__(self, prompt_seconds: float = OVERLOAD_SECONDS) -> None:
         self.prompt_seconds = prompt_seconds
+        self.round_trip_seconds = 0.0
+        """The latency of the fastest request so far, or 0 if none was prompt."""
         self._last = Estimate(MEMORY_SECONDS)
         self._latency = Estimate(MEMORY_SECONDS)
         self._reached_at = -inf
@@ -112,6 +114,8 @@ class Responsiveness:
             if MEMORY_MULTIPLE * seconds > MEMORY_SECONDS:
                 latency.expires_at = now + min(MEMORY_MULTIPLE * seconds, MAX_MEMORY_SECONDS)
         last.set(seconds, now)
+        if seconds <= self.prompt_seconds and not 0 < self.round_trip_seconds < seconds:
+            self.round_trip_seconds = seconds
         self.reached(now - seconds)
 
     def shorten_memory(self) -> None:

@@ -21,6 +21,7 @@ from math import inf
 from typing import Any, Final, TypeAlias
 
 from ...balancers.budget import Budget, Work
+from ...balancers.timing import SLOWDOWN_MULTIPLE
 from ..error_handler.attempt_timeouts import PROXY_TRIES
 from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import Stub
@@ -34,7 +35,7 @@ PAUSE_SHARE: Final = 1 / 4
 """The share of the age that passes before the next checks. These may have been unlucky."""
 IDLE_SECONDS: Final = 0.05
 MIN_IDLE_AGE_SECONDS: Final = 2.0
-"""The limits of rule 3. A younger login may only have an expensive hash."""
+"""The limits of rule 3, besides the round trips. A younger login may still be hashing."""
 
 CheckQuorum: TypeAlias = Callable[[Any, float, Callable[[bool], None]], None]
 """Sends one quorum check on a connection, with a timeout, and reports whether it has passed."""
@@ -81,14 +82,16 @@ class LoginChecks:
         """Apply the rules to a login of this age."""
         began, clock = self._checked_at, self._dispatcher.clock
         tries = PROXY_TRIES if may_have_proxy else 1
-        prompt_seconds = min(OTHER_SHARE * age, self._budget.cluster.prompt_seconds)
+        cluster = self._budget.cluster
+        idle_seconds = IDLE_SECONDS + tries * SLOWDOWN_MULTIPLE * cluster.round_trip_seconds
+        prompt_seconds = min(OTHER_SHARE * age, cluster.prompt_seconds)
         prompt_seconds = max(prompt_seconds, MIN_OTHER_SHARE * age)
 
         def check_other(has_failed: bool) -> None:
             if has_failed:
                 self._find(True, other, prompt_seconds, min(tries, 2), conclude)
             else:
-                conclude(age >= MIN_IDLE_AGE_SECONDS and clock() - began <= IDLE_SECONDS)
+                conclude(age >= MIN_IDLE_AGE_SECONDS and clock() - began <= idle_seconds)
 
         def conclude(is_stuck: bool) -> None:
             if self._checked_at == began:

@@ -166,8 +166,11 @@ async def test_a_login_escapes_a_hung_member(cluster, connect, route, settings):
     member.resume()
 
 
-async def test_a_login_that_an_election_has_dropped_is_repeated(cluster, connect):
+@pytest.mark.parametrize("round_trip", [0, 0.06])
+async def test_a_login_that_an_election_has_dropped_is_repeated(cluster, connect, round_trip):
     await enable_auth(cluster)
+    for member in cluster:
+        cluster.delay(cluster.app, member, round_trip / 2)
     clients = [await warm(connect(each.endpoint, **ROOT)) for each in followers(cluster)]
     for etcd in clients:
         forget_token(etcd)
