@@ -263,7 +263,8 @@ class Http2Stream:
         self._parse = rpc.reply.FromString
         wire.http2.start(call)
         wire.flush_soon()
-        wire.expect_response(monotonic())
+        if wire.session.setup.may_close:  # such a client sends few calls that would start a ping
+            wire.expect_response(monotonic())
 
     @property
     def missing_bytes(self) -> int:

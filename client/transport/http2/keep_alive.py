@@ -38,7 +38,7 @@ class KeepAlive:
         self,
         every_seconds: float | None,
         timeout_seconds: float,
-        may_close: Callable[[float], bool] = lambda _: True,
+        may_close: Callable[[float], bool] | None = None,
     ) -> None:
         """``every_seconds`` is the ping interval, or None to disable pings.
 
@@ -73,7 +73,7 @@ class KeepAlive:
             ping_deadline = self._pinged_at + self._timeout_seconds
             if now < ping_deadline:
                 return KeepAliveAction.WAIT, ping_deadline
-            if self._may_close(now - self._pinged_at):
+            if self._may_close is None or self._may_close(now - self._pinged_at):
                 return KeepAliveAction.DEAD, ping_deadline
             return KeepAliveAction.WAIT, now + RECHECK_SECONDS
         due = max(received_at, busy_since) + delay

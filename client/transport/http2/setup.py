@@ -44,7 +44,7 @@ class ConnectionSetup(NamedTuple):
     handshake_seconds: float = 0.0
     """The time limit once the server has accepted the connection, if that is longer."""
     on_accepted: Callable[[], None] = lambda: None
-    may_close: Callable[[float], bool] = lambda _: True
+    may_close: Callable[[float], bool] | None = None
     """Decides whether a ping that is overdue after this many seconds ends the connection."""
 
     @property
