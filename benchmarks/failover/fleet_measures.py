@@ -15,7 +15,7 @@ PROMPT_SECONDS: Final = 1.0
 TOLERATED_SHARE: Final = 0.05
 """The share of a second's requests that may fail or be late in a fleet that has recovered."""
 STABLE_SECONDS: Final = 2.0
-"""A recovery counts only if the load continues for this long."""
+"""A recovery counts only if the load continues for this long, with at least one request."""
 METHOD: Final = (
     f"A fleet has recovered once {1 - TOLERATED_SHARE:.0%} of each second's requests succeed "
     f"within {PROMPT_SECONDS:g} s. That time counts from the end of the last fault, or from its "
@@ -41,7 +41,9 @@ def _recovery_seconds(run: Outcome) -> float:
     for _, calls in sorted(by_second.items(), reverse=True):
         unserved = [call.due for call in calls if is_unserved(call)]
         if len(unserved) > TOLERATED_SHARE * len(calls):
-            return max(unserved) - start if max(unserved) < run.seconds - STABLE_SECONDS else inf
+            last = max(unserved)
+            is_served = any(call.due > last for call in run.calls())
+            return last - start if is_served and last < run.seconds - STABLE_SECONDS else inf
     return 0.0
 
 

@@ -96,6 +96,7 @@ def test_the_load_outlasts_the_recovery_threshold(plan):
         pytest.param(load(range(491, 501), error="TimedOut"), 6, id="a relapse"),
         pytest.param(load([600, 990], error="TimedOut"), 0, id="stray failures"),
         pytest.param(load(range(100, 950), error="TimedOut"), inf, id="too close to the end"),
+        pytest.param(load(range(100, 351), error="TimedOut")[:351], inf, id="no later request"),
     ],
 )
 def test_the_time_to_recover_counts_from_the_end_of_the_fault(calls, seconds):
