@@ -11,7 +11,8 @@ from ...loadgen.stats import Call
 from .measures import LEASES_LOST, Measure
 from .results import Outcome
 
-PROMPT_SECONDS: Final = 1.0
+PROMPT_SECONDS: Final = 2.0
+"""The latency that counts as served. It leaves time for one retry of an overdue attempt."""
 TOLERATED_SHARE: Final = 0.05
 """The share of a second's requests that may fail or be late in a fleet that has recovered."""
 STABLE_SECONDS: Final = 2.0

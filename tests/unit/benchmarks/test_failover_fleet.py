@@ -92,7 +92,8 @@ def test_the_load_outlasts_the_recovery_threshold(plan):
     [
         pytest.param(load(range(100, 200), error="TimedOut"), 0, id="ends with the fault"),
         pytest.param(load(range(100, 351), error="TimedOut"), 3, id="failures"),
-        pytest.param(load(range(100, 351), seconds=1.5), 3, id="late responses"),
+        pytest.param(load(range(100, 351), seconds=2.5), 3, id="late responses"),
+        pytest.param(load(range(100, 351), seconds=1.001), 0, id="retried once"),
         pytest.param(load(range(491, 501), error="TimedOut"), 6, id="a relapse"),
         pytest.param(load([600, 990], error="TimedOut"), 0, id="stray failures"),
         pytest.param(load(range(100, 950), error="TimedOut"), inf, id="too close to the end"),
