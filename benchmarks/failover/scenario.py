@@ -145,7 +145,8 @@ class Scenario:
     @property
     def threshold_seconds(self) -> float:
         """The time after a fault that the load must last, so that every threshold can fail."""
-        lease_ttl = None if self.thresholds.lost_leases is None else self.workload.lease_ttl
+        counts_leases = self.is_fleet or self.thresholds.lost_leases is not None
+        lease_ttl = self.workload.lease_ttl if counts_leases else None
         limits = (self.thresholds.longest_outage, self.thresholds.longest_event_delay, lease_ttl)
         return max((seconds + 1.0 for seconds in limits if seconds), default=0.0)
 

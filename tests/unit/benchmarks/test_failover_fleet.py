@@ -81,6 +81,11 @@ def test_a_threshold_on_the_connections_of_grpcio_is_rejected(plan, tmp_path):
         plan("workload.clients = 2\nthresholds.connections_per_client = 1", config=config)
 
 
+def test_the_load_outlasts_the_leases(plan):
+    made = plan('workload.clients = 2\nfault = [{kind = "kill", target = "all"}]')
+    assert made.faults[0].load_seconds() > 2 + 30
+
+
 def test_the_load_outlasts_the_recovery_threshold(plan):
     fault = 'fault = [{kind = "pause", duration = 10}]'
     made = plan(f"workload.clients = 2\nthresholds.recovery_time = 60\n{fault}")
