@@ -220,7 +220,12 @@ class SimulatedMember(SimulatedHost):
 
         Returns:
             The counts so far.
+
+        Raises:
+            TypeError: The sender is not a host.
         """
+        if not isinstance(sender, SimulatedHost | None):
+            raise TypeError(f"sender must be a simulated host or None; got {sender!r}")
         meter = self._meter
         return Received() + (meter.by_address[sender.address] if sender else meter.total)
 

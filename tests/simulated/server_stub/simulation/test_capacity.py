@@ -166,6 +166,11 @@ async def test_an_added_member_gets_the_capacity_of_the_cluster(etcd_cluster):
         assert await seconds_of(etcd.get("key", serializable=True)) == about(0.5)
 
 
+async def test_a_sender_must_be_a_host(etcd_cluster):
+    with pytest.raises(TypeError, match="sender must be a simulated host or None; got 'app'"):
+        etcd_cluster.received("app")
+
+
 async def test_counts_are_kept_by_sender_and_across_restarts(etcd_cluster, member):
     async with client(etcd_cluster) as etcd:
         await enable_auth(etcd)
