@@ -203,7 +203,8 @@ class Prober:
         schedule.is_postponed = False
         if report.serving:
             self._members.cluster.reached(schedule.sent_at)
-            if not self._members.cluster.is_overloaded(now):
+            # A proxy's error page can pass on a new connection, which knows nothing about it
+            if not ((probe and probe.fresh_connection) or self._members.cluster.is_overloaded(now)):
                 self._members.budget.refill()
         if probe is not None and probe.fresh_connection:
             schedule.new_connection_works = report.serving
