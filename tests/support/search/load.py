@@ -3,7 +3,8 @@
 In every interval of a run, the requests, connections and logins of a host stay within a
 :class:`Bound`. The counts come from its sockets and HTTP/2 streams, so they include every source of
 work. They leave out what costs a member next to nothing: a refused connection does not count, and a
-login that is rejected before its password is hashed counts as a plain request.
+login that is rejected before its password is hashed counts as a plain request. So does a login
+whose wrong password ends the call, because only the application's next call repeats it.
 
 A silence is a time in which a host gets no response, not even an error, and no peer closes any of
 its connections. The bounds for a silence follow from balancers/budget.py. Once anybody responds,
@@ -19,6 +20,7 @@ from typing import NamedTuple
 from unittest import mock
 
 from etcd_pinwheel import environment
+from etcd_pinwheel.client.auth.session import Session
 from etcd_pinwheel.client.core.core import ClientCore
 from etcd_pinwheel.client.interceptors import Code, caller
 from etcd_pinwheel.http2.client import ClientSide
@@ -120,7 +122,7 @@ def peak(traffic, host, bound):
 @contextmanager
 def recording(world):
     """Note the calls of each host's application, and what its clients send and receive."""
-    logins, requests = [], {}
+    logins, requests, fatal = [], {}, []
 
     def note(kind, process=None):
         world.record.traffic[(process or environment.current()).name, kind].append(world.now)
@@ -141,6 +143,11 @@ def recording(world):
             if AUTH_AUTHENTICATE.path.encode() in stream._block:
                 logins.append((name, world.now, stream))
 
+    def on_wrong_password(session, *_):
+        if not session._can_rotate or session._renew_below_seconds is None:
+            name = environment.current().name
+            fatal.extend([stream for host, _, stream in logins if host == name][-1:])
+
     def on_syn(socket, remote):
         if remote in socket._tcp.listeners and not socket.error:
             note(CONNECTIONS, socket.process)
@@ -152,6 +159,7 @@ def recording(world):
     with (
         _tapping(caller, "send", on_attempt),
         _tapping(ClientCore, "close", on_close),
+        _tapping(Session, "reject_password", on_wrong_password),
         _tapping(ClientSide, "_open", on_request),
         _tapping(ClientSide, "_pass_on", lambda *_: note(RESPONSES)),
         _tapping(ClientSide, "_stream", lambda *_, **__: note(RESPONSES)),
@@ -161,7 +169,7 @@ def recording(world):
     ):
         yield
     for name, seconds, stream in logins:
-        if stream.failed is None or stream.failed.code in _HASHED:
+        if stream not in fatal and (stream.failed is None or stream.failed.code in _HASHED):
             world.record.traffic[name, LOGINS].append(seconds)
 
 
