@@ -2,9 +2,10 @@
 
 In every interval of a run, the requests, connections and logins of a host stay within a
 :class:`Bound`. The counts come from its sockets and HTTP/2 streams, so they include every source of
-work. They leave out what costs a member next to nothing: a refused connection does not count, and a
-login that is rejected before its password is hashed counts as a plain request. So does a login
-whose wrong password ends the call, because only the application's next call repeats it.
+work. They leave out what costs a member next to nothing. A connection does not count if the peer
+refuses it or closes it without a byte. A login that is rejected before its password is hashed
+counts as a plain request. So does one whose wrong password ends the call, which only the
+application repeats.
 
 A silence is a time in which a host gets no response, not even an error, and no peer closes any of
 its connections. The bounds for a silence follow from balancers/budget.py. Once anybody responds,
@@ -123,6 +124,7 @@ def peak(traffic, host, bound):
 def recording(world):
     """Note the calls of each host's application, and what its clients send and receive."""
     logins, requests, fatal = [], {}, []
+    connections, served = {}, set()
 
     def note(kind, process=None):
         world.record.traffic[(process or environment.current()).name, kind].append(world.now)
@@ -150,11 +152,13 @@ def recording(world):
 
     def on_syn(socket, remote):
         if remote in socket._tcp.listeners and not socket.error:
-            note(CONNECTIONS, socket.process)
+            connections[socket] = world.now
 
     def on_disconnect(socket):
         if not socket.error:
             note(DISCONNECTS, socket.process)
+            if socket not in served:
+                connections.pop(socket, None)
 
     with (
         _tapping(caller, "send", on_attempt),
@@ -164,10 +168,13 @@ def recording(world):
         _tapping(ClientSide, "_pass_on", lambda *_: note(RESPONSES)),
         _tapping(ClientSide, "_stream", lambda *_, **__: note(RESPONSES)),
         _tapping(StreamSocket, "_on_syn", on_syn),
+        _tapping(StreamSocket, "_on_data", lambda socket, _: served.add(socket)),
         _tapping(StreamSocket, "_on_eof", on_disconnect),
         _tapping(StreamSocket, "on_reset", on_disconnect),
     ):
         yield
+    for socket, seconds in connections.items():
+        world.record.traffic[socket.process.name, CONNECTIONS].append(seconds)
     for name, seconds, stream in logins:
         if stream not in fatal and (stream.failed is None or stream.failed.code in _HASHED):
             world.record.traffic[name, LOGINS].append(seconds)
