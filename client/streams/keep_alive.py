@@ -337,7 +337,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         if request is not None:
             self._demand.record_response(busy_seconds)
             # grpc-proxy responds only when it has renewed the lease on its own schedule
-            ask_by = now + self.view.throttle.responded(busy_seconds, is_paced=True)
+            ask_by = now + self.view.throttle.responded(now - request.sent_at, is_paced=True)
             if not stream.number and (self._rivals or self._is_slow):
                 self._is_slow = now - request.sent_at > self._timeout_seconds
                 self._end_race()

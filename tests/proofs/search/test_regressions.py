@@ -383,6 +383,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(4000018, id="error_pages_refill_the_budget"),
         pytest.param(5000007, id="logins_of_an_excluded_endpoint_starve_the_others"),
         pytest.param(5000019, id="short_connections_hide_a_hanging_token"),
+        pytest.param(5000335, id="late_renewals_in_a_row_look_prompt"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
