@@ -2,9 +2,9 @@
 
 In every interval of a run, the requests, connections and logins of a host stay within a
 :class:`Bound`. The counts come from its sockets and HTTP/2 streams, so they include every source of
-work. They leave out what costs a member next to nothing. A connection does not count if the peer
-refuses it or closes it without a byte. A login that is rejected before its password is hashed
-counts as a plain request. So does one whose wrong password ends the call, which only the
+work. They leave out what costs a member next to nothing. A connection does not count if it is never
+established, or the peer closes it without a byte. A login that is rejected before its password is
+hashed counts as a plain request. So does one whose wrong password ends the call, which only the
 application repeats.
 
 A silence is a time in which a host gets no response, not even an error, and no peer closes any of
@@ -81,7 +81,12 @@ def check(record):
 
 
 def bounds_of(plan):
+    # Two clusters behind one proxy reject each other's tokens. The client cannot tell that from a
+    # script that edits roles, which needs a new JWT for every call.
+    is_split = plan.has_grpc_balancer and any(each.variant == "stray" for each in plan.faults)
     for bound in BOUNDS:
+        if bound.kind == LOGINS and is_split and not bound.in_silence:
+            continue
         if bound.kind == REQUESTS and plan.has_grpc_balancer:
             allowances = (GRPC_BALANCER_FACTOR * each for each in bound[1:4])
             bound = Bound(bound.kind, *allowances, bound.in_silence)
@@ -124,7 +129,7 @@ def peak(traffic, host, bound):
 def recording(world):
     """Note the calls of each host's application, and what its clients send and receive."""
     logins, requests, fatal = [], {}, []
-    connections, served = {}, set()
+    connections, established, served = {}, set(), set()
 
     def note(kind, process=None):
         world.record.traffic[(process or environment.current()).name, kind].append(world.now)
@@ -169,12 +174,14 @@ def recording(world):
         _tapping(ClientSide, "_stream", lambda *_, **__: note(RESPONSES)),
         _tapping(StreamSocket, "_on_syn", on_syn),
         _tapping(StreamSocket, "_on_data", lambda socket, _: served.add(socket)),
+        _tapping(StreamSocket, "send", lambda socket, _: established.add(socket)),
         _tapping(StreamSocket, "_on_eof", on_disconnect),
         _tapping(StreamSocket, "on_reset", on_disconnect),
     ):
         yield
     for socket, seconds in connections.items():
-        world.record.traffic[socket.process.name, CONNECTIONS].append(seconds)
+        if socket in established:
+            world.record.traffic[socket.process.name, CONNECTIONS].append(seconds)
     for name, seconds, stream in logins:
         if stream not in fatal and (stream.failed is None or stream.failed.code in _HASHED):
             world.record.traffic[name, LOGINS].append(seconds)
