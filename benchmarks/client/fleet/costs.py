@@ -22,6 +22,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import grpc
+import grpc.aio
 import psutil
 
 from benchmarks.support import pages, report

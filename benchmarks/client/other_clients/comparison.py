@@ -57,12 +57,12 @@ def clientv3_fleets(plan: Plan) -> list[ClientSpec]:
     if plan.is_simulated or plan.faults[0].cluster.via is Via.DNS:
         raise ConfigError("--peers", "does not support --simulate or --via dns")
     config = Config(**plan.clients[0].settings)
-    client = partial(_client, command=_go_command, timeout=config.timeout)
+    client = partial(_client, timeout=config.timeout)
     pings = {
         "keepalive_time": config.keepalive_time or 0.0,
         "keepalive_timeout": config.keepalive_timeout,
     }
-    return [client(CLIENTV3), client(PINGING_CLIENTV3, **pings)]
+    return [client(CLIENTV3, _go_command), client(PINGING_CLIENTV3, _go_command, **pings)]
 
 
 def _client(name: str, command: Callable[[], list[str]], **settings: float) -> ClientSpec:

@@ -8,7 +8,7 @@ hashed counts as a plain request. So does one whose wrong password ends the call
 application repeats.
 
 A silence is a time in which a host gets no response, not even an error, and no peer closes any of
-its connections. The bounds for a silence follow from balancers/budget.py. Once anybody responds,
+its connections. The bounds for a silence follow from balancers/budget.py. Once any peer responds,
 the budget allows most work, so the other bounds only reflect the backoffs.
 
 The historical policies keep their own retries and reconnects, so only their logins are bounded.
