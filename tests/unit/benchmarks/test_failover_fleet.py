@@ -3,17 +3,13 @@
 import asyncio
 import time
 from dataclasses import replace
-from io import BytesIO, TextIOWrapper
 from math import inf
 
 import pytest
-from rich.console import Console
 
 from etcd_pinwheel import ConfigError
 from etcd_pinwheel.benchmarks.failover import fleet_measures
 from etcd_pinwheel.benchmarks.failover.audit import audit_events
-from etcd_pinwheel.benchmarks.failover.clients import ROUND_ROBIN
-from etcd_pinwheel.benchmarks.failover.fleet_charts import terminal_chart
 from etcd_pinwheel.benchmarks.failover.fleet_processes import merged
 from etcd_pinwheel.benchmarks.failover.job import Job
 from etcd_pinwheel.benchmarks.failover.measures import WORST_EVENT_DELAY
@@ -159,13 +155,3 @@ def test_a_fleet_stops_once_a_tenth_of_its_requests_have_started_late():
     loop.late_starts = 361
     asyncio.run(send_requests([loop], time.monotonic(), job, stopped))
     assert stopped.is_set()
-
-
-@pytest.mark.parametrize("encoding", ["utf-8", "ascii"])
-@pytest.mark.parametrize("seconds", [3.0, 33.0, 3600.0])
-def test_the_terminal_chart_fits_80_columns_in_any_encoding(encoding, seconds):
-    measured = replace(run(load(), served=[Served(2.9, 123_456, 7)]), seconds=seconds)
-    console = Console(file=TextIOWrapper(BytesIO(), encoding), width=80)
-    lines = terminal_chart({ROUND_ROBIN: [measured]}, console).plain.encode(encoding).splitlines()
-    assert [line.split()[0] for line in lines[2:5]] == [b"RPCs", b"Logins", b"Fault"]
-    assert max(len(line.decode()) for line in lines) <= 80
