@@ -171,7 +171,10 @@ def check_consistency(scenario: Scenario) -> None:
         raise ConfigError(scenario.name, f"the faults need {scenario.load_seconds(0):g} s; {limit}")
     needed = min((fault.at + scenario.threshold_seconds for fault in scenario.faults), default=0.0)
     if scenario.load_seconds() < needed:
-        problem = f"must be at least {needed:g} s, or the thresholds could never be exceeded"
+        never = "the thresholds could never be exceeded"
+        if scenario.is_fleet and scenario.threshold_seconds == scenario.workload.lease_ttl + 1:
+            never = "no lease could reach its workload.lease_ttl"
+        problem = f"must be at least {needed:g} s, or {never}"
         raise ConfigError(f"{scenario.name}: workload.duration", problem)
     has_events = scenario.workload.write_ratio or scenario.workload.watch_only
     if scenario.thresholds.longest_event_delay is not None and not has_events:

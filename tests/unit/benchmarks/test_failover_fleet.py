@@ -82,6 +82,11 @@ def test_the_load_outlasts_the_leases(plan):
     assert made.faults[0].load_seconds() > 2 + 30
 
 
+def test_a_load_that_is_too_short_to_lose_a_lease_is_rejected(plan):
+    with pytest.raises(ConfigError, match=r"at least 33 s, or no lease .* workload\.lease_ttl"):
+        plan('workload = {clients = 2, duration = 8}\nfault = [{kind = "kill", target = "all"}]')
+
+
 def test_the_load_outlasts_the_recovery_threshold(plan):
     fault = 'fault = [{kind = "pause", duration = 10}]'
     made = plan(f"workload.clients = 2\nthresholds.recovery_time = 60\n{fault}")
