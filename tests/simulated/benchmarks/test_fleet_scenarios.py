@@ -60,18 +60,20 @@ def test_the_start_of_a_fleet_is_not_counted(bench, via):
 
 
 def test_a_fleet_starts_gently_and_pays_for_its_logins(bench):
-    text = 'workload = {clients = 60, duration = 6}\nfault = [{kind = "restart", target = "all"}]'
+    fault = 'fault = [{kind = "restart", target = "all"}]'
+    text = f"workload = {{clients = 150, lease_ttl = 9, duration = 12}}\n{fault}"
     _, _, saved = bench(text, "--balancer=round_robin", "--auth", "--members=1")
     (run,) = saved["runs"]
     assert max(took_ms for _, due_ms, took_ms, *_ in run["calls"] if due_ms < 1900) < 50
     assert max(each["logins"] for each in run["fleet"]["served"]) > 0
-    assert results(saved)["time to recover"] != 0
+    # The logins take 3.5 s on two cores, and a request may take 2 s
+    assert 0 < results(saved)["time to recover"] < 5
 
 
 def test_every_client_has_the_users_settings(bench):
     Path("etcd.toml").write_text("timeout = 0.5")
     fault = 'fault = [{kind = "pause", target = "all"}]'
-    text = f"workload = {{clients = {CLIENTS}, duration = 8}}\n{fault}"
+    text = f"workload = {{clients = {CLIENTS}, lease_ttl = 5, duration = 8}}\n{fault}"
     _, _, saved = bench(text, "--config=etcd.toml", "--balancer=health_aware")
     (run,) = saved["runs"]
     assert {round(took_ms) for _, _, took_ms, error, _ in run["calls"] if error} == {500}
