@@ -176,7 +176,9 @@ def test_a_stalled_client_process_invalidates_its_run(tmp_path):
 @pytest.mark.parametrize("server", [(), (f"--etcd={ETCD}",)], ids=["bundled", "etcd"])
 def test_a_fleet_is_counted_across_a_full_restart(tmp_path, server):
     fault = 'fault = [{kind = "restart", target = "all"}]'
-    (tmp_path / "s.toml").write_text(f"workload = {{clients = 10, duration = 20}}\n{fault}")
+    (tmp_path / "s.toml").write_text(
+        f"workload = {{clients = 10, lease_ttl = 17, duration = 20}}\n{fault}"
+    )
     options = ("--scenario=s.toml", "--tls", "--auth", "--balancer=round_robin", *server)
     (run,) = finished_runs(tmp_path, *options)
     served = run["fleet"]["served"]
