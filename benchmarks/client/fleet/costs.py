@@ -61,7 +61,7 @@ class Connection:
         self._tls = ssl.create_default_context(cafile=ca)
         self._tls.set_alpn_protocols(["h2"])
 
-    def call(self, rpc: Rpc[Any, Any], *request: object) -> Any:
+    def call(self, rpc: Rpc[Any, Any], *request: Any) -> Any:
         kind = self.channel.stream_stream if rpc.client_streaming else self.channel.unary_unary
         method = kind(rpc.path, rpc.request.SerializeToString, rpc.reply.FromString)
         return method(*request, metadata=self.metadata)
