@@ -5,12 +5,14 @@ from __future__ import annotations
 import errno
 import os
 import subprocess
-from collections.abc import Mapping, Sequence
-from typing import Final
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final, TypeVar
 
 from ..client.platforms import max_command_bytes, max_variable_bytes, resolve_command, variable_text
 from .exits import BadArguments, Failure
 from .output.quoting import quoted
+
+T = TypeVar("T")
 
 _MAX_SHOWN_KEY_BYTES: Final = 200
 
@@ -22,13 +24,28 @@ class EnvironmentRejected(Failure):
 def start_command(
     command: Sequence[str], variables: Mapping[str, bytes], *, key: bytes, stdin: int | None
 ) -> subprocess.Popen[bytes]:
+    """Start a command as a plain child process. See ``start_with``."""
+
+    def spawn(words: Sequence[str], environment: Mapping[str, str]) -> subprocess.Popen[bytes]:
+        return subprocess.Popen(words, env=environment, stdin=stdin)
+
+    return start_with(spawn, command, variables, key=key)
+
+
+def start_with(
+    spawn: Callable[[Sequence[str], Mapping[str, str]], T],
+    command: Sequence[str],
+    variables: Mapping[str, bytes],
+    *,
+    key: bytes,
+) -> T:
     """Start a command with these variables added to its environment, each of them complete.
 
     Args:
+        spawn: Starts the command, given its words and its whole environment.
         command: The program and its arguments.
         variables: The values by name. The command gets these exact bytes in every locale.
         key: The key that the variables describe, for error messages.
-        stdin: As for ``subprocess.Popen``.
 
     Raises:
         EnvironmentRejected: A variable contains a NUL, or one or all of them are too large.
@@ -41,7 +58,7 @@ def start_command(
     if problem is None:
         environment = os.environ | {name: variable_text(data) for name, data in variables.items()}
         try:
-            return subprocess.Popen(resolve_command(command), env=environment, stdin=stdin)
+            return spawn(resolve_command(command), environment)
         except OSError as error:
             if error.errno != errno.E2BIG:  # only the kernel knows exactly how it counts the total
                 raise
