@@ -147,7 +147,8 @@ def _run(argv: Sequence[str], name: str) -> int:
     except click.exceptions.Exit as request:
         return request.exit_code
     except click.Abort as abort:  # click converts KeyboardInterrupt to Abort
-        return exits.TERMINATED if isinstance(abort.__cause__, Terminated) else exits.INTERRUPTED
+        cause = abort.__cause__
+        return cause.exit_code if isinstance(cause, Terminated) else exits.INTERRUPTED
     except exits.ReaderGone:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # for the flush at exit
         return 0

@@ -22,7 +22,11 @@ Handler: TypeAlias = Callable[[int, FrameType | None], object]
 
 
 class Terminated(KeyboardInterrupt):
-    """The equivalent of KeyboardInterrupt for SIGTERM and SIGHUP."""
+    """The equivalent of KeyboardInterrupt for SIGTERM, SIGHUP and SIGQUIT."""
+
+    def __init__(self, number: int = signal.SIGTERM) -> None:
+        super().__init__()
+        self.exit_code = 128 + number
 
 
 def signal_wakeups() -> AbstractContextManager[None]:
@@ -34,9 +38,24 @@ def signal_wakeups() -> AbstractContextManager[None]:
     return periodic_wakeups(_WAKEUP_INTERVAL_SECONDS)
 
 
+def termination_signals() -> list[signal.Signals]:
+    """Return SIGTERM, and also SIGHUP and SIGQUIT unless they are ignored, as under ``nohup``."""
+    others = (getattr(signal, name) for name in ("SIGHUP", "SIGQUIT") if hasattr(signal, name))
+    return [signal.SIGTERM, *(each for each in others if signal.getsignal(each) != signal.SIG_IGN)]
+
+
 def terminable() -> AbstractContextManager[None]:
-    """Raise Terminated on SIGTERM, so that the block cleans up as it does on Ctrl-C."""
-    return handling({signal.SIGTERM: _terminate})
+    """Raise Terminated on a termination signal, so that the block cleans up as on Ctrl-C."""
+    is_terminating = False
+
+    def terminate(number: int, frame: FrameType | None) -> None:
+        nonlocal is_terminating
+        # A hangup arrives from both the shell and the kernel, and must not interrupt the cleanup.
+        if number == signal.SIGTERM or not is_terminating:
+            is_terminating = True
+            raise Terminated(number)
+
+    return handling(dict.fromkeys(termination_signals(), terminate))
 
 
 def interrupt_on_shutdown() -> AbstractContextManager[None]:
@@ -62,7 +81,3 @@ def handling(handlers: Mapping[signal.Signals, Handler]) -> Iterator[None]:
     finally:
         for number, handler in previous.items():
             signal.signal(number, handler)
-
-
-def _terminate(number: int, frame: FrameType | None) -> None:
-    raise Terminated

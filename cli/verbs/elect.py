@@ -25,8 +25,8 @@ TTL_SECONDS = 60
 def elect(session: Session, words: tuple[str, ...], listen: bool) -> int:
     """Campaign in a leader election, or observe it.
 
-    Waits until it is elected, prints the leader key and VALUE, and stays leader until Ctrl-C or
-    SIGTERM. Observers see VALUE, so use it to identify the candidate.
+    Waits until it is elected, prints the leader key and VALUE, and stays leader until Ctrl-C,
+    SIGTERM, SIGHUP or SIGQUIT. Observers see VALUE, so use it to identify the candidate.
 
     \b
     Examples:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import signal
 import subprocess
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
+from functools import partial
+from typing import NamedTuple, TypeAlias
 
 from ...client.keys import text_of
 from ...client.platforms import exit_code_of
@@ -13,18 +14,27 @@ from ...client.streams.renewal import LossReason
 from ...client.sync.lock import Leadership, Lock
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpcs import KV_RANGE
-from ..child_process import start_command
+from ..child_process import start_with
 from ..exits import Failure
 from ..flags import is_etcdctl
-from ..output import stderr
+from ..process_tree.run import Run
 from ..session import Session
-from ..signals import handling, terminable
+from ..signals import handling, terminable, termination_signals
 
 Held: TypeAlias = Lock | Leadership
 
 
+class Outcome(NamedTuple):
+    """The end of a command. ``Run`` describes the flags."""
+
+    exit_code: int
+    """128 + N for signal N."""
+    was_signaled: bool
+    was_cut_short: bool
+
+
 def hold(session: Session, entry: Held, work: Callable[[Held], int] | None = None) -> int:
-    """Acquire a lock or leadership, and hold it until Ctrl-C, SIGTERM or the end of ``work``.
+    """Acquire a lock or leadership, and hold it until a signal or the end of ``work``.
 
     Returns the exit code. A signal is the normal way to release, so it counts as an error only
     while the command is still waiting to acquire.
@@ -49,32 +59,18 @@ def show(session: Session, key: bytes) -> None:
     session.out.reply(session.etcd.call(KV_RANGE, RangeRequest(key=key)))
 
 
-def run_command(command: Sequence[str], lock: Held) -> int:
-    """Run a command while the lock is held, and return its exit code (128 + N for signal N)."""
+def run_command(command: Sequence[str], lock: Held, ttl_seconds: int) -> Outcome:
+    """Run a command while the lock is held, and return when the lock can be released."""
     variables = {"ETCD_LOCK_KEY": lock.key, "ETCD_LOCK_REV": str(lock.fence).encode()}
     stdin = subprocess.DEVNULL if is_etcdctl() else None
-    started: list[subprocess.Popen[bytes]] = []
-    is_stopped = False
-
-    def stop(*_: object) -> None:
-        nonlocal is_stopped
-        is_stopped = True
-        for process in started:
-            process.terminate()
+    run = Run(ttl_seconds)
 
     def on_lost(reason: LossReason) -> None:
-        stderr.notice(f"The lock was lost ({reason}); terminating {command[0]}")
-        stop()
+        run.on_lost(f"The lock was lost ({reason}); terminating {command[0]}")
 
     # The handlers must not raise, or the lock could be released while the command is still running.
-    # SIGINT is not forwarded, because the terminal also sends it to the command.
-    with (
-        handling({signal.SIGINT: lambda *_: None, signal.SIGTERM: stop}),
-        start_command(command, variables, key=lock.key, stdin=stdin) as process,
-    ):
-        started.append(process)
-        if is_stopped:
-            process.terminate()
+    with handling(dict.fromkeys([signal.SIGINT, *termination_signals()], run.on_signal)):
+        start_with(partial(run.start, stdin=stdin), command, variables, key=lock.key)
         lock.lost.add_callback(on_lost)
-        code = process.wait()
-    return exit_code_of(code)
+        code = exit_code_of(run.wait())
+    return Outcome(code, was_signaled=run.was_signaled, was_cut_short=run.was_cut_short)

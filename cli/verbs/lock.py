@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 import click
 
 from ...client.keys import bytes_of
@@ -27,11 +25,16 @@ from .holding import hold, run_command
 def lock(session: Session, words: tuple[str, ...], ttl: int, command: tuple[str, ...]) -> int:
     """Acquire a lock, optionally to run a command.
 
-    Without COMMAND, prints the lock's key and holds the lock until Ctrl-C or SIGTERM.
+    Without COMMAND, prints the lock's key and holds the lock until Ctrl-C, SIGTERM,
+    SIGHUP or SIGQUIT.
 
     With COMMAND, holds the lock while the command runs and exits with its exit code. The command's
     environment has ETCD_LOCK_KEY and ETCD_LOCK_REV, a fencing token that increases with each
-    holder. If the lock is lost, the command receives SIGTERM.
+    holder.
+
+    On SIGTERM, SIGHUP or SIGQUIT, or if the command fails, all of its processes receive SIGTERM,
+    and the lock is held until they exit. If the lock is lost, they receive SIGTERM, and SIGKILL
+    one TTL later.
 
     \b
     Example:
@@ -41,5 +44,8 @@ def lock(session: Session, words: tuple[str, ...], ttl: int, command: tuple[str,
     name, *program = (*words, *(command or ())) or ("",)
     if not name:
         raise BadArguments("lock requires a name: lock NAME [-- COMMAND ...]")
-    entry = session.etcd.lock(bytes_of(name), ttl=max(ttl, 1), value=b"")
-    return hold(session, entry, partial(run_command, program) if program else None)
+    ttl = max(ttl, 1)
+    entry = session.etcd.lock(bytes_of(name), ttl=ttl, value=b"")
+    if not program:
+        return hold(session, entry)
+    return hold(session, entry, lambda held: run_command(program, held, ttl).exit_code)

@@ -13,11 +13,11 @@ from ...client.keys import bytes_of
 from ...client.recipes.lock_queue import prefix_of
 from ...client.recipes.periods import KINDS, Every
 from ...client.sync.lock import Leadership
-from ..exits import BadArguments, Failure, error_message
+from ..exits import TERMINATED, BadArguments, Failure, error_message
 from ..flags import INT64, VerbWithCommand
 from ..output import stderr
 from ..session import Session, with_session
-from ..signals import terminable
+from ..signals import Terminated, terminable
 from .holding import run_command
 
 
@@ -63,6 +63,9 @@ def once(
     code. The others wait until it succeeds, then exit with 0. If the command fails or its machine
     dies, the next machine runs it, so make it idempotent.
 
+    Signals, a failure and a lost lock stop all of the command's processes, as they do for the
+    lock command. A run whose child processes were stopped does not count as a success.
+
     \b
     Example, in the crontab of each machine:
       0 3 * * *  pinwheel once nightly-report -- ./report.sh
@@ -71,8 +74,13 @@ def once(
     if not name or not program:
         raise BadArguments("once requires a name and a command: once NAME -- COMMAND ...")
 
+    ttl = max(ttl, 1)
+
     def work(leadership: Leadership) -> None:
-        if code := run_command(program, leadership):
+        outcome = run_command(program, leadership, ttl)
+        if code := outcome.exit_code or (TERMINATED if outcome.was_cut_short else 0):
+            if outcome.was_signaled and leadership.lost:
+                raise Terminated  # after any other error, once() would campaign again
             raise _CommandFailed(f"{program[0]} failed", code)
 
     _warn_if_unavailable(session, name)
@@ -83,7 +91,7 @@ def once(
                 work,
                 every=cast("Every", every),
                 period=period,
-                ttl=max(ttl, 1),
+                ttl=ttl,
             )
     except _CommandFailed as failed:
         return failed.exit_code

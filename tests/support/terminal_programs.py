@@ -75,8 +75,8 @@ class Foreground:
         else:
             os.killpg(self.process.pid, signal.SIGINT)
         eventually(
-            lambda: self.process.poll() is not None and not any(map(_is_running, self.tree)),
-            message=lambda: f"{list(filter(_is_running, self.tree))}\n{self.output}",
+            lambda: self.process.poll() is not None and not any(map(is_running, self.tree)),
+            message=lambda: f"{list(filter(is_running, self.tree))}\n{self.output}",
             interval_seconds=0.1,
         )
         # Under Wine, Python's write to asyncio's wakeup socket fails if another one is in progress.
@@ -86,7 +86,7 @@ class Foreground:
 
     def kill(self):
         self._find_descendants()
-        for each in filter(_is_running, self.tree):
+        for each in filter(is_running, self.tree):
             with suppress(psutil.Error):
                 each.kill()
 
@@ -96,7 +96,7 @@ class Foreground:
                 self.tree.update(psutil.Process(self.process.pid).children(recursive=True))
 
 
-def _is_running(process):
+def is_running(process):
     try:
         return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
     except psutil.NoSuchProcess:

@@ -1,0 +1,53 @@
+"""The interface of a process tree on any operating system."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable
+from typing import Protocol
+
+
+class Member(Hashable, Protocol):
+    """A running process in a tree."""
+
+    @property
+    def pid(self) -> int: ...
+
+    def ignores(self, number: int) -> bool:
+        """Return whether the process is known to ignore a signal."""
+        ...
+
+    def receives_ctrl_c(self) -> bool:
+        """Return whether Ctrl-C at our terminal interrupts the process."""
+        ...
+
+
+class Tree(Protocol):
+    """A command and its descendants."""
+
+    pid: int
+    """The command's process ID."""
+
+    def wait(self) -> int:
+        """Wait for the command itself, and return its return code. Any thread can call this."""
+        ...
+
+    def members(self) -> Collection[Member]:
+        """Return the running processes that can be found. Call this regularly to find orphans."""
+        ...
+
+    def is_gone(self) -> bool:
+        """Return whether every process has exited."""
+        ...
+
+    def terminate(self) -> Collection[Member]:
+        """Ask every process to exit, and return those processes."""
+        ...
+
+    def terminate_command(self) -> None:
+        """Ask only the command itself to exit."""
+
+    def kill(self) -> None:
+        """Kill every process. Repeat this until the tree is gone."""
+
+    def detach(self) -> None:
+        """Let the remaining processes outlive this one, and free the tree's resources."""

@@ -1,0 +1,310 @@
+"""A lock is released only when all of its command's processes are gone."""
+
+import os
+import subprocess
+import sys
+from signal import SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM
+
+import psutil
+import pytest
+
+from tests.support.cli.locked_commands import FROZEN, PRELUDE
+from tests.support.plugins.skips import not_applicable
+from tests.support.terminal_programs import PINWHEEL, is_running
+from tests.support.waiting import eventually
+
+pytestmark = [pytest.mark.process, pytest.mark.release_independent]
+needs_supervisor = not_applicable(sys.platform != "linux", "only Linux has child subreapers")
+
+BACKUP = 'sh -c "$work" child; touch continued'
+STUBBORN = """sh -c "trap '' TERM; $work" child; exit"""
+FORKER = """
+import os, signal
+signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
+children = []
+while len(children) < 200 and not signal.sigpending():
+    if not (pid := os.fork()):
+        signal.alarm(100)
+        signal.pthread_sigmask(signal.SIG_SETMASK, ())
+        signal.pause()
+    children.append(pid)
+    if len(children) == 20:
+        open("forking", "w").close()
+os.kill(children[-1], signal.SIGTERM)  # it may be newer than the signal
+for pid in children:
+    os.waitpid(pid, 0)
+os._exit(3)
+"""
+
+
+def wait_for_a_lease_to_expire(scripts, ttl):
+    lease = scripts.etcd.leases.grant(ttl)
+    eventually(lambda: lease.id not in scripts.etcd.leases.list())
+
+
+def name_of(number):
+    return getattr(number, "name", None)
+
+
+@pytest.mark.parametrize("number", [SIGTERM, SIGHUP, SIGQUIT], ids=name_of)
+def test_a_signal_stops_the_children_of_a_script(scripts, number):
+    holder = scripts.start(BACKUP)
+    child = scripts.process("child")
+    holder.send_signal(number)
+    assert scripts.finish(holder, child) == 128 + SIGTERM
+    assert not scripts.is_locked()
+    assert not (scripts.directory / "continued").exists()
+
+
+@needs_supervisor
+def test_orphans_in_other_sessions_and_stopped_processes_are_stopped(scripts):
+    holder = scripts.start(f'(setsid sh -c "$work" orphan &); {BACKUP}')
+    orphan, child = scripts.process("orphan"), scripts.process("child")
+    child.suspend()
+    holder.terminate()
+    assert scripts.finish(holder, orphan, child) == 128 + SIGTERM
+
+
+def test_a_child_that_is_forked_during_the_signal_is_stopped(scripts):
+    """The parent waits for its children, so it would hang if one of them missed the signal."""
+    (scripts.directory / "forker.py").write_text(FORKER)
+    holder = scripts.start(f"exec {sys.executable} -IS forker.py")
+    scripts.wait_for("forking")
+    holder.terminate()
+    assert scripts.finish(holder) == 3
+
+
+@pytest.mark.timing
+def test_a_cleanup_that_outlasts_the_ttl_finishes_under_the_lock(scripts):
+    """The outer shell dies at once. The inner one runs a program in its trap."""
+    (scripts.directory / "inner").write_text(f"""{PRELUDE}
+    trap 'sh -c "touch cleaning; read _ < gate" && touch cleaned; exit' TERM
+    sh -c "$work" child
+    """)
+    holder = scripts.start("sh inner; exit", ttl=3)
+    scripts.process("child")
+    holder.terminate()
+    scripts.wait_for("cleaning")
+    holder.send_signal(SIGHUP)
+    holder.terminate()
+    wait_for_a_lease_to_expire(scripts, 3)
+    assert scripts.is_locked()
+    scripts.open_gate()
+    assert scripts.finish(holder) == 128 + SIGTERM
+    assert (scripts.directory / "cleaned").exists()
+
+
+@pytest.mark.slow
+def test_a_child_that_ignores_sigterm_keeps_the_lock_and_is_named(scripts):
+    holder = scripts.start(STUBBORN)
+    child = scripts.process("child")
+    holder.terminate()
+    assert holder.stderr.readline().endswith(b"processes to exit: %d\n" % child.pid)
+    assert scripts.is_locked()
+    child.kill()
+    assert scripts.finish(holder) == 128 + SIGTERM
+
+
+def test_a_second_sigterm_reaches_the_command(scripts):
+    script = """
+    trap 'trap "exit 4" TERM; touch first' TERM; note shell $$; while :; do sleep 0.05; done
+    """
+    holder = scripts.start(script)
+    scripts.process("shell")
+    holder.terminate()
+    scripts.wait_for("first")
+    holder.terminate()
+    assert scripts.finish(holder) == 4
+
+
+@needs_supervisor
+def test_a_process_that_a_trap_leaves_behind_is_stopped(scripts):
+    holder = scripts.start(f"""trap 'sh -c "$work" late & read _ < gate; exit 3' TERM; {BACKUP}""")
+    scripts.process("child")
+    holder.terminate()
+    late = scripts.process("late")
+    scripts.open_gate()
+    assert scripts.finish(holder, late) == 3
+
+
+@pytest.mark.timing
+def test_a_lost_lock_kills_a_child_that_ignores_sigterm(scripts):
+    holder = scripts.start(STUBBORN, ttl=2)
+    child = scripts.process("child")
+    holder.stderr.close()  # a notice that cannot be written must not stop the cleanup
+    scripts.lose_lock()
+    assert scripts.finish(holder, child) == 128 + SIGTERM
+
+
+@pytest.mark.parametrize("code", [0, 3])
+def test_ctrl_c_that_ends_a_script_stops_its_background_child(scripts, code):
+    holder = scripts.start(f"""trap 'exit {code}' INT; sh -c "$work" child & wait""")
+    child = scripts.process("child")
+    os.killpg(holder.pid, SIGINT)
+    assert scripts.finish(holder, child) == code
+
+
+def test_a_child_finishes_its_own_cleanup_after_ctrl_c(scripts):
+    (scripts.directory / "child.py").write_text(
+        "import os, pathlib, signal, time\n"
+        "signal.signal(signal.SIGINT, signal.default_int_handler)\n"
+        "try: pathlib.Path('started').touch(); time.sleep(300)\n"
+        "finally: open('gate').readline(); pathlib.Path('cleaned').touch()\n"
+    )
+    holder = scripts.start(f"{sys.executable} child.py 2>/dev/null & wait")
+    scripts.wait_for("started")
+    os.killpg(holder.pid, SIGINT)
+    wait_for_a_lease_to_expire(scripts, 2)  # longer than other leftovers get
+    assert scripts.is_locked()
+    scripts.open_gate()
+    assert scripts.finish(holder) == -SIGINT
+    assert (scripts.directory / "cleaned").exists()
+
+
+@needs_supervisor
+def test_the_leftovers_of_a_failed_command_are_stopped(scripts):
+    holder = scripts.start('sh -c "$work" child & read _ < gate; exit 3')
+    child = scripts.process("child")
+    scripts.open_gate()
+    assert scripts.finish(holder, child) == 3
+
+
+def test_a_daemon_outlives_a_successful_command_that_survived_ctrl_c(scripts):
+    script = """
+    trap 'touch interrupted' INT; note shell $$; until read _ < gate; do :; done
+    sh -c "$work" daemon &
+    """
+    holder = scripts.start(script)
+    scripts.process("shell")
+    os.killpg(holder.pid, SIGINT)
+    scripts.wait_for("interrupted")
+    wait_for_a_lease_to_expire(scripts, 1)  # until pinwheel has handled its own SIGINT
+    scripts.open_gate()
+    assert scripts.finish(holder) == 0
+    assert is_running(scripts.process("daemon"))
+    assert not scripts.is_locked()
+
+
+@needs_supervisor
+@pytest.mark.parametrize("kill", [os.kill, os.killpg], ids=["process", "group"])
+def test_the_tree_ends_if_pinwheel_is_killed(scripts, kill):
+    holder = scripts.start(f"setsid {STUBBORN}", ttl=3)
+    scripts.process("child")
+    tree = psutil.Process(holder.pid).children(recursive=True)
+    kill(holder.pid, SIGKILL)
+    eventually(lambda: not any(map(is_running, tree)))
+
+
+@needs_supervisor
+@pytest.mark.slow
+def test_the_tree_is_stopped_if_the_supervisor_is_killed(scripts):
+    holder = scripts.start(f"note supervisor $PPID; {BACKUP}")
+    child = scripts.process("child")
+    wait_for_a_lease_to_expire(scripts, 1)  # pinwheel has then polled the tree
+    scripts.process("supervisor").kill()
+    assert scripts.finish(holder, child) == 128 + SIGKILL
+
+
+@needs_supervisor
+def test_orphans_do_not_remain_as_zombies(scripts):
+    holder = scripts.start(f"for i in 1 2 3 4 5; do (true &); done; {BACKUP}")
+    scripts.process("child")
+    (supervisor,) = psutil.Process(holder.pid).children()
+    eventually(lambda: len(supervisor.children()) == 1)
+
+
+def test_a_script_can_signal_pinwheel_as_its_parent(scripts):
+    holder = scripts.start('sh -c "$work" child & read _ < gate; kill $PPID; wait')
+    child = scripts.process("child")
+    scripts.open_gate()
+    assert scripts.finish(holder, child) == 128 + SIGTERM
+
+
+@pytest.mark.parametrize("program", [(PINWHEEL,), FROZEN], ids=["supervised", "frozen"])
+def test_only_the_commands_processes_are_signaled(scripts, program):
+    """The bystander is a child of pinwheel in its process group, like a ``cluster`` member."""
+    wrapper = ("sh", "-c", PRELUDE + 'sh -c "$work" bystander & exec "$@"', "sh")
+    holder = scripts.start(BACKUP, program=(*wrapper, *program))
+    bystander, child = scripts.process("bystander"), scripts.process("child")
+    holder.terminate()
+    assert scripts.finish(holder, child) == 128 + SIGTERM
+    assert is_running(bystander)
+
+
+def test_nohup_protects_pinwheel_and_its_command(scripts):
+    holder = scripts.start("touch started; read _ < gate; exit 7", program=("nohup", PINWHEEL))
+    scripts.wait_for("started")
+    os.killpg(holder.pid, SIGHUP)
+    scripts.open_gate()
+    assert scripts.finish(holder) == 7
+
+
+@pytest.mark.parametrize(
+    ("script", "number", "is_done"),
+    [
+        (f"trap : TERM; {BACKUP}", SIGTERM, False),
+        ("trap 'exit 0' TERM; echo $$ > child.pid; read _ < gate", SIGTERM, True),
+        ("trap 'exit 0' TERM; echo $$ > child.pid; read _ < gate", SIGHUP, False),
+    ],
+    ids=["killed-child", "graceful-exit", "hangup"],
+)
+def test_once_records_only_a_run_that_was_not_cut_short(scripts, pinwheel, script, number, is_done):
+    holder = scripts.start(script, verb="once")
+    scripts.process("child")
+    holder.send_signal(number)
+    assert scripts.finish(holder) == (0 if is_done else 128 + SIGTERM)
+    assert pinwheel("once", "--period=today", "job", "echo", "ran").out == (
+        "" if is_done else "ran\n"
+    )
+
+
+@pytest.mark.timing
+def test_once_does_not_record_a_run_whose_child_died_of_a_sigterm_for_the_group(scripts):
+    holder = scripts.start('trap : TERM; sh -c "$work" child; exit 0', verb="once")
+    child = scripts.process("child")
+    wait_for_a_lease_to_expire(scripts, 1)  # pinwheel has then polled the tree
+    os.killpg(holder.pid, SIGTERM)  # as timeout(1) and systemd do
+    assert scripts.finish(holder, child) == 128 + SIGTERM
+
+
+def test_once_does_not_restart_after_sigterm_and_a_lost_lock(scripts):
+    script = f"trap 'touch cleaning; read _ < gate; exit 3' TERM; {BACKUP}"
+    holder = scripts.start(script, verb="once")
+    scripts.process("child")
+    holder.terminate()
+    scripts.wait_for("cleaning")
+    scripts.lose_lock()
+    eventually(lambda: b"was lost" in holder.stderr.readline())
+    scripts.open_gate()
+    assert scripts.finish(holder) == 128 + SIGTERM
+
+
+@pytest.mark.parametrize(
+    ("words", "prefix", "number"),
+    [
+        (["lock", "job"], "job/", SIGHUP),
+        (["elect", "job", "me"], "job/", SIGQUIT),
+        (["once", "job", "true"], "job.once/turn/", SIGHUP),
+    ],
+    ids=["lock", "elect", "once"],
+)
+def test_a_signal_withdraws_a_waiting_claim(scripts, words, prefix, number):
+    with scripts.etcd.lock(prefix.rstrip("/")):
+        waiting = scripts.spawn([PINWHEEL, *words])
+        eventually(lambda: len(scripts.etcd.get_prefix(prefix)) == 2)
+        waiting.send_signal(number)
+        assert scripts.finish(waiting) == 128 + number
+        assert len(scripts.etcd.get_prefix(prefix)) == 1
+
+
+@pytest.mark.parametrize(
+    ("words", "number"),
+    [(["lock", "job"], SIGQUIT), (["elect", "job", "me"], SIGHUP)],
+    ids=["lock", "elect"],
+)
+def test_a_signal_releases_a_claim_without_a_command(scripts, words, number):
+    holder = scripts.spawn([PINWHEEL, *words], stdout=subprocess.PIPE)
+    assert holder.stdout.readline().startswith(b"job/")
+    holder.send_signal(number)
+    assert scripts.finish(holder) == 0
+    assert not scripts.is_locked()
