@@ -29,7 +29,7 @@ from ... import environment
 from ..arguments import Duration, Ttl, seconds
 from ..core.claim_checks import HeldKey
 from ..error_handler.backoff import BackoffSequence
-from ..error_handler.retry_modes import is_temporary
+from ..error_handler.retry_modes import waits_out
 from ..errors import (
     ClaimLost,
     ClientClosed,
@@ -100,6 +100,8 @@ class AsyncClaim:
         self._deletion: KeyDeletion | None = None
         """Detects deletion of the key, even if the lease stays alive."""
         self._stop_checks: Callable[[], None] = lambda: None
+        self._on_queued: Callable[[], None] = lambda: None
+        """Called when the key exists and the claim starts to wait for its turn."""
         self._deadline = math.inf
         """The monotonic time at which waiting times out."""
         self._holder: KeyValue | None = None
@@ -166,6 +168,7 @@ class AsyncClaim:
         self._deletion.start(joined.revision)
         if not joined.holds:
             self._deadline, self._holder = monotonic() + self._seconds_to_wait(), joined.holder
+            self._on_queued()
             await self._wait_for_turn(joined.own)
         self._start_checks(joined.own)
         self._raise_if_lost()
@@ -205,7 +208,7 @@ class AsyncClaim:
             except (Compacted, HistoryLost):
                 pass  # the watch cannot resume after a compaction or a restore, so reread
             except EtcdError as error:
-                if not is_temporary(error):
+                if not waits_out(error, f"claim on {self._queue.name}"):
                     raise
                 self._raise_if_lost()
                 await sleep(min(backoff.next_seconds(), self._seconds_left()))

@@ -20,7 +20,7 @@ from ... import environment
 from ...protos.etcdserverpb import RangeRequest, RequestOp, TxnRequest
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..error_handler.decision import Idempotency
-from ..error_handler.retry_modes import is_temporary
+from ..error_handler.retry_modes import is_outage
 from ..errors import Refused
 from ..interceptors.caller import Caller
 from ..interceptors.options import CallOptions
@@ -180,7 +180,7 @@ class ClaimChecks:
             exist = yield from self._all_exist(batch)
         except Exception as error:
             events.unexpected_error(error)
-            if len(batch) == 1 or is_temporary(error) or not isinstance(error, Refused):
+            if len(batch) == 1 or is_outage(error) or not isinstance(error, Refused):
                 for held in batch:
                     held.error = error
                 return

@@ -41,6 +41,17 @@ def is_temporary(error: Exception) -> bool:
     return isinstance(error, _TEMPORARY) and not isinstance(error, ReplyTooLarge | NoSpace)
 
 
+def is_outage(error: Exception) -> bool:
+    """Return whether the error is transient or comes from an alarm, which an operator will end."""
+    return is_temporary(error) or isinstance(error, events.ALARM_ERRORS)
+
+
+def waits_out(error: Exception, what: str) -> bool:
+    """Return whether a recipe should retry after the error. Log an alarm as blocking ``what``."""
+    events.alarm_blocks(what, error)
+    return is_outage(error)
+
+
 def retries_in_background(error: Exception) -> bool:
     """Return whether work that has no caller should be retried, and log an unexpected error.
 
@@ -49,7 +60,7 @@ def retries_in_background(error: Exception) -> bool:
     if not events.is_expected(error):
         events.unexpected_error(error)
         return True
-    return is_temporary(error)
+    return waits_out(error, "background cleanup")
 
 
 def check_retry_setting(value: Any) -> None:

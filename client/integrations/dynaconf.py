@@ -30,7 +30,7 @@ from typing import Any, Final
 from dynaconf import base
 from dynaconf.loaders import env_loader
 
-from ..error_handler.retry_modes import is_temporary
+from ..error_handler.retry_modes import is_outage
 from ..errors import EtcdError, InvalidArgument
 from ..recipes.configuration.values import all_values, below
 from ..runtime import events
@@ -115,7 +115,7 @@ def _load_releases(
             values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
         values = with_secrets(values, resolve and (lambda name: literal(call(resolve, name))))
     except EtcdError as error:
-        if silent and not require_env and is_temporary(error):
+        if silent and not require_env and is_outage(error):
             return
         raise
     if key is not None:

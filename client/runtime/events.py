@@ -22,7 +22,7 @@ from ... import environment
 from ...balancers.api import Health
 from ...escaping import escape_line
 from ..endpoints import configured_url
-from ..errors import ConfigError, EtcdError, InvalidArgument
+from ..errors import ConfigError, Corrupt, EtcdError, InvalidArgument, NoSpace
 from . import reentrancy
 from .clock import monotonic
 
@@ -34,6 +34,11 @@ THROTTLE_SECONDS: Final = 10.0
 MAX_CHANGES: Final = 50
 """The maximum number of changes logged per endpoint, or for the pin, within THROTTLE_SECONDS. A
 member that accepts connections and then drops them causes hundreds."""
+
+ALARM_ERRORS: Final = (NoSpace, Corrupt)
+"""The errors with which etcd rejects requests while an alarm is active."""
+ALARM_QUIET_SECONDS: Final = 30.0
+"""The time without such an error after which an alarm counts as new. Recipes retry sooner."""
 
 
 class Throttle:
@@ -56,6 +61,13 @@ class Throttle:
             self._last[key] = (now, 0)
             return suppressed
 
+    def is_new(self, key: tuple[str, ...], now: float, quiet_seconds: float) -> bool:
+        """Record an occurrence, and return whether it is the first after a quiet period."""
+        with self._lock:
+            last, _ = self._last.get(key, (-float("inf"), 0))
+            self._last[key] = (now, 0)
+            return now - last >= quiet_seconds
+
     def forget(self, subject: str) -> None:
         """Reset the throttling of all events whose key starts with this element."""
         with self._lock:
@@ -66,12 +78,16 @@ _throttle = Throttle()
 _simulated_throttles: Final = WeakKeyDictionary[environment.Environment, Throttle]()
 
 
-def _admit(key: tuple[str, ...]) -> int | None:
-    """Pass an event through the throttle of this process, which may be a simulated one."""
-    process, throttle = environment.current(), _throttle
+def _own_throttle() -> Throttle:
+    """Return the throttle of this process, which may be a simulated one."""
+    process = environment.current()
     if process.is_simulated:
-        throttle = _simulated_throttles.setdefault(process, Throttle())
-    return throttle.admit(key, monotonic())
+        return _simulated_throttles.setdefault(process, Throttle())
+    return _throttle
+
+
+def _admit(key: tuple[str, ...]) -> int | None:
+    return _own_throttle().admit(key, monotonic())
 
 
 def report_repetitions() -> None:
@@ -309,6 +325,35 @@ def recipe_failing(what: str, reason: str) -> None:
     _emit("warning", "recipe_failing", (what, reason), what=what, reason=reason)
 
 
+def recipe_error(what: str, error: Exception) -> None:
+    """Log the error of a background task that will be retried."""
+    if isinstance(error, ALARM_ERRORS):
+        alarm_blocks(what, error)
+    else:
+        recipe_failing(what, describe(error))
+
+
+def alarm_blocks(what: str, error: Exception) -> None:
+    """Log that a recipe is waiting, if the error comes from an alarm that it has not logged yet.
+
+    Only an operator can end the wait, so Python writes this to stderr if logging is not configured.
+    """
+    if not isinstance(error, ALARM_ERRORS):
+        return
+    if isinstance(error, NoSpace):
+        reason = "etcd is full; waiting until its NOSPACE alarm is disarmed"
+    else:
+        reason = "an etcd member is corrupt; waiting until the CORRUPT alarm is disarmed"
+    if _own_throttle().is_new(("alarm", what, reason), monotonic(), ALARM_QUIET_SECONDS):
+        environment.current().record("recipe_failing", {"what": what, "reason": reason})
+        reentrancy.defer_log(lambda: _log("warning", "recipe_failing", what=what, reason=reason))
+
+
+def leader_work_failed(election: str, error: BaseException) -> None:
+    """Log an exception from the function of a leader task."""
+    background_error("leader_work_failed", error, election=election)
+
+
 def local_copy_used(what: str, path: str, reason: str) -> None:
     """Log that a recipe is serving from its cache file, and why it cannot read from etcd."""
     _emit("warning", "local_copy_used", (what, path), what=what, path=path, reason=reason)
@@ -348,14 +393,14 @@ def settings_env_unknown(app: str, env: str, environments: Sequence[str], reason
         _log("warning", "settings_env_unknown", **fields)
 
 
-def background_error(event: str, error: Exception) -> None:
-    """Log an exception from a balancer or an interceptor that has no caller to go to.
+def background_error(event: str, error: BaseException, **fields: str) -> None:
+    """Log an exception from the application's code that has no caller to go to.
 
     If logging is not configured, Python writes the event and the traceback to stderr.
     """
-    if _admit((event, type(error).__name__)) is not None:
-        environment.current().record(event, {"error": repr(error)})
-        reentrancy.defer_log(lambda: _log_exception(event, error))
+    if _admit((event, type(error).__name__, *fields.values())) is not None:
+        environment.current().record(event, {**fields, "error": repr(error)})
+        reentrancy.defer_log(lambda: _log_exception(event, error, fields))
 
 
 def is_expected(error: Exception) -> TypeGuard[EtcdError]:
@@ -376,13 +421,15 @@ def unexpected_error(error: Exception) -> None:
         background_error("interceptor_failed", error)
 
 
-def _log_exception(event: str, error: Exception) -> None:
+def _log_exception(event: str, error: BaseException, fields: dict[str, str]) -> None:
     with suppress(Exception):
         if structlog := _structlog():
-            structlog.get_logger(NAME).error(event, error=repr(error), exc_info=error)
+            escaped = {name: escape_line(value) for name, value in fields.items()}
+            structlog.get_logger(NAME).error(event, **escaped, error=repr(error), exc_info=error)
         else:
-            extra = {"event": event, "error": repr(error)}
-            _standard_log.error("%s error=%r", event, error, exc_info=error, extra=extra)
+            text = " ".join(("%s", *(f"{name}=%r" for name in fields), "error=%r"))
+            extra = {"event": event, **fields, "error": repr(error)}
+            _standard_log.error(text, event, *fields.values(), error, exc_info=error, extra=extra)
 
 
 def _emit(level: str, event: str, key: tuple[str, ...], **fields: Any) -> None:

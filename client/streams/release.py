@@ -16,6 +16,7 @@ from typing import Final, Generic, TypeVar
 from ..arguments import Duration, seconds
 from ..errors import Unauthenticated
 from ..runtime.contexts import variables_of
+from ..runtime.events import ALARM_ERRORS
 
 RELEASE_SECONDS: Final = 2.0
 """Longer than most leader elections, and well within Docker's 10-second stop timeout."""
@@ -27,8 +28,11 @@ Task = TypeVar("Task")
 
 
 def retry_delay(error: Exception) -> float:
-    """Return the seconds before a background retry. Each login costs etcd a password hash."""
-    return 2.0 if isinstance(error, Unauthenticated) else RETRY_SECONDS
+    """Return the seconds before a background retry.
+
+    Each login costs etcd a password hash, and each write during an alarm costs a Raft entry.
+    """
+    return 2.0 if isinstance(error, (Unauthenticated, *ALARM_ERRORS)) else RETRY_SECONDS
 
 
 def closing_seconds(timeout: Duration | None) -> float:

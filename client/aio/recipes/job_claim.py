@@ -8,7 +8,7 @@ from typing import Final
 
 from .... import environment
 from ...error_handler.backoff import BackoffSequence
-from ...error_handler.retry_modes import is_temporary
+from ...error_handler.retry_modes import is_outage, waits_out
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -16,6 +16,7 @@ from ...errors import (
     EtcdError,
     HistoryLost,
     LeaseNotFound,
+    NoSpace,
     NotSent,
     Refused,
     RequestTooLarge,
@@ -91,7 +92,7 @@ class AsyncJobClaim:
     # Claiming
 
     async def take(self, deadline: float) -> None:
-        """Claim the first free job, or wait for one. Outages after the lease grant are retried."""
+        """Claim the first free job, or wait for one. Once it has a lease, it waits out outages."""
         await self._renew_lease()
         backoff = BackoffSequence(environment.new_random())
         while self.taken is None:
@@ -105,7 +106,7 @@ class AsyncJobClaim:
                 pass  # read again
             except EtcdError as error:
                 is_own = self._dedicated_ttl is not None and isinstance(error, LeaseNotFound)
-                if not (is_own or is_temporary(error)) or monotonic() >= deadline:
+                if monotonic() >= deadline or not (is_own or waits_out(error, self._description)):
                     raise
                 if is_own:
                     await self._end_lease()
@@ -164,7 +165,7 @@ class AsyncJobClaim:
             try:
                 await self._commit(self._keys.admit(due))
             except Refused as error:
-                if len(due) == 1 or is_temporary(error):
+                if len(due) == 1 or is_outage(error):
                     raise
                 limit = len(due) // 2  # this server's request limits are below etcd's defaults
 
@@ -179,6 +180,12 @@ class AsyncJobClaim:
             response = await self._commit(self._keys.claim(job, worker, self.lease.id, now))
         except (NotSent, Refused):
             self._forget_withdrawal()
+            raise
+        except NoSpace as error:
+            # A withdrawal has to wait for the end of the alarm, so each take() would leave one
+            found = await self._kv.get(self._keys.claim_of(job))
+            if error.attempts == 1 and (found is None or found.value != worker):
+                self._forget_withdrawal()
             raise
         if now is not None and is_overtaken(response, job):
             await self._withdraw_last()  # a duplicate of the request may still be in flight
@@ -317,7 +324,7 @@ class AsyncJobClaim:
                 await self._end_lease()  # stay registered, so that close() can still commit it
             if not isinstance(error, EtcdError):
                 raise
-            if isinstance(error, Refused) and not is_temporary(error):
+            if isinstance(error, Refused) and not is_outage(error):
                 self._report_unmoved(error)
         else:
             await self._finish()
@@ -377,7 +384,11 @@ class AsyncJobClaim:
         return await self._core.run(commit_until_known(self._core.caller, txn, None))
 
     def _report_unmoved(self, error: EtcdError) -> None:
-        events.recipe_failing(f"queue {self._name}", f"cannot move a job: {error}")
+        events.recipe_failing(self._description, f"cannot move a job: {error}")
+
+    @property
+    def _description(self) -> str:
+        return f"queue {self._name}"
 
     @property
     def _name(self) -> str:

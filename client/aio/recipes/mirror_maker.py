@@ -510,7 +510,7 @@ class AsyncMirrorMaker:
             )
 
     def _report(self, error: Exception) -> None:
-        events.recipe_failing(f"mirror of {self._description}", events.describe(error))
+        events.recipe_error(f"mirror of {self._description}", error)
         with self._condition:
             self._last_error = error
             self._condition.notify_all()

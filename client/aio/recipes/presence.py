@@ -9,7 +9,7 @@ from typing import Final, TypeAlias
 
 from .... import environment
 from ...endpoints import active_isolation
-from ...error_handler.retry_modes import is_temporary
+from ...error_handler.retry_modes import is_outage
 from ...errors import ClientClosed, LeaseNotFound, PermissionDenied
 from ...keys import to_bytes
 from ...operations.txn import Txn, get, put
@@ -83,7 +83,7 @@ class AsyncPresence:
     @property
     def _permanent_error(self) -> Exception | None:
         """The last error if it is permanent, otherwise None."""
-        is_transient = self.last_error is None or is_temporary(self.last_error)
+        is_transient = self.last_error is None or is_outage(self.last_error)
         return (
             None if is_transient or isinstance(self.last_error, LeaseNotFound) else self.last_error
         )
@@ -224,7 +224,7 @@ class AsyncPresence:
 
     def _report(self, error: Exception | None) -> None:
         if error is not None:
-            events.recipe_failing(self._description, events.describe(error))
+            events.recipe_error(self._description, error)
         with self._condition:
             self.last_error = error
             self.is_settled = error is None

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from types import TracebackType
 from typing import Any, Final, Self
 
-from ...error_handler.retry_modes import is_temporary
+from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, InvalidArgument
 from ...operations import members
 from ...recipes.discovery.address import host_towards, is_for_others, own_host, split_address
@@ -142,8 +142,8 @@ class AsyncRegistration:
     async def open(self) -> Self:
         """Register the instance. Entering ``async with`` calls this.
 
-        If etcd is unreachable for the client's ``timeout``, this returns anyway and the instance is
-        registered in the background as soon as possible.
+        If etcd is unreachable or has an alarm for the client's ``timeout``, this returns anyway and
+        the instance is registered in the background as soon as possible.
 
         Returns:
             This registration.
@@ -195,7 +195,7 @@ class AsyncRegistration:
         try:
             found = await self._core.run(members.list_(self._core.caller, serializable=True))
         except EtcdError as error:
-            if is_temporary(error):
+            if is_outage(error):
                 raise
             found = ()  # this user may not be allowed to list members
         urls = [url for member in found for url in member.client_urls]

@@ -13,7 +13,7 @@ from .... import environment
 from ...arguments import Duration, in_seconds, wait_seconds
 from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike, active_isolation
-from ...error_handler.retry_modes import is_temporary
+from ...error_handler.retry_modes import is_outage
 from ...errors import (
     Compacted,
     EtcdError,
@@ -369,7 +369,7 @@ class AsyncLiveSettings(Generic[M]):
                 raise SettingsError(f"settings of {self._own}: {error}; {cache_problem}") from None
             self._report_problem(error)
         except EtcdError as error:
-            if not is_temporary(error):
+            if not is_outage(error):
                 raise
             cache_problem = await self._use_cache_file()
             if cache_problem and not await self._use_defaults():

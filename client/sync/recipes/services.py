@@ -9,7 +9,7 @@ from itertools import accumulate
 from typing import Any, Final, Literal
 
 from .... import environment
-from ...error_handler.retry_modes import is_temporary
+from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, NoInstances
 from ...recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile
 from ...recipes.discovery.instance import Instance
@@ -180,9 +180,9 @@ class Services(LiveView[Instance]):
         try:
             self._read(None if cached is None else seconds)
         except EtcdError as error:
-            if cache_problem and is_temporary(error):
+            if cache_problem and is_outage(error):
                 error.add_note(f"{self._description}: {cache_problem}")
-            if cached is None or not is_temporary(error):
+            if cached is None or not is_outage(error):
                 raise
             self._contents.start_from(cached)
             self._on_error(error)
@@ -197,7 +197,7 @@ class Services(LiveView[Instance]):
     def _on_error(self, error: Exception) -> None:
         if self._cache_file is None or not self._contents.is_copy:
             return
-        if is_temporary(error):
+        if is_outage(error):
             events.local_copy_used(self._description, str(self._cache_file.path), str(error))
         else:
             events.recipe_failing(self._description, f"still using the cache file: {error}")

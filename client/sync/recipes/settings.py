@@ -14,7 +14,7 @@ from .... import environment
 from ...arguments import Duration, in_seconds, wait_seconds
 from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike, active_isolation
-from ...error_handler.retry_modes import is_temporary
+from ...error_handler.retry_modes import is_outage
 from ...errors import (
     Compacted,
     EtcdError,
@@ -370,7 +370,7 @@ class LiveSettings(Generic[M]):
                 raise SettingsError(f"settings of {self._own}: {error}; {cache_problem}") from None
             self._report_problem(error)
         except EtcdError as error:
-            if not is_temporary(error):
+            if not is_outage(error):
                 raise
             cache_problem = self._use_cache_file()
             if cache_problem and not self._use_defaults():

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import structlog
 
-from etcd_pinwheel.client.errors import CallError, Code
+from etcd_pinwheel.client.errors import CallError, NoSpace, Code
 from etcd_pinwheel.client.runtime import events
 from tests.support.cli.untrusted_text import ESCAPED, UNTRUSTED, assert_safe
 
@@ -86,7 +86,9 @@ EVENTS = [
     and name != "report_repetitions"
 ]
 ALWAYS_SHOWN = {
+    "alarm_blocks",
     "background_error",
+    "leader_work_failed",
     "settings_doubtful",
     "settings_env_unknown",
     "threads_stand_still",
@@ -96,6 +98,9 @@ ALWAYS_SHOWN = {
 
 def emit(name):
     examples = {"str": "a", "int": 1, "float": 1.0, "Sequence[str]": ["a"], "Exception": OSError()}
+    examples["BaseException"] = OSError()
+    if name == "alarm_blocks":
+        examples["Exception"] = NoSpace("full", code=Code.RESOURCE_EXHAUSTED)
     function = getattr(events, name)
     parameters = inspect.signature(function).parameters.values()
     function(*(examples[each.annotation] for each in parameters if each.kind != each.VAR_KEYWORD))
