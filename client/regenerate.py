@@ -40,6 +40,7 @@ CODE: Final = {
     "KeyLike]]\n        | Iterable[tuple[KeyLike, KeyLike]]": "KeyLike]]",
     "KeyLike]] | Iterable[tuple[KeyLike, KeyLike]]": "KeyLike]]",
     "Awaitable[bool]": "bool",
+    "Awaitable[Leadership]": "Leadership",
     "Awaitable[T]": "T",
     "Awaitable[TxnResult]": "TxnResult",
     "Awaitable[object]": "object",

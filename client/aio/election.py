@@ -10,7 +10,7 @@ from typing import Final, Self, TypeVar, cast
 from ... import environment
 from ..arguments import Duration, Ttl, wait_seconds
 from ..error_handler.backoff import BackoffSequence
-from ..error_handler.retry_modes import is_temporary
+from ..error_handler.retry_modes import waits_out
 from ..errors import (
     ClaimLost,
     Compacted,
@@ -18,19 +18,23 @@ from ..errors import (
     FutureRevision,
     HistoryLost,
     InvalidArgument,
+    LeaseNotFound,
     WaitTimedOut,
 )
 from ..keys import KeyLike, to_bytes
 from ..operations.kv import range_
+from ..operations.lease import to_ttl
 from ..recipes.election_state import ElectionState
 from ..recipes.lock_queue import LockQueue, prefix_of
 from ..results import KeyValue
-from ..runtime.async_waiting import call, check_callback, run_until, sleep, undone_by
+from ..runtime.async_waiting import call, check_callback, sleep, undone_by
 from ..runtime.clock import monotonic
 from ..streams.watch import watch_after
 from .drivers.core import AsyncCore
+from .leader_task import AsyncLeaderTask
 from .lease import AsyncLease
 from .lock import AsyncLeadership, read_holder
+from .term import AsyncTerm
 from .watch import AsyncWatch
 
 T = TypeVar("T")
@@ -75,6 +79,39 @@ class AsyncElection:
         queue = LockQueue.of(self.name)
         return AsyncLeadership(self._core, queue, value, ttl, lease, timeout)
 
+    def run(
+        self,
+        work: Callable[[AsyncLeadership], Awaitable[object]],
+        value: KeyLike = b"",
+        *,
+        ttl: Ttl = 10,
+    ) -> AsyncLeaderTask:
+        """Create a task that runs a function in the background whenever this client leads.
+
+        When leadership is lost or the task closes, the asyncio client cancels ``work``. Threads
+        cannot be canceled, so with the blocking client ``work`` must check ``leadership.lost``. If
+        ``work`` raises or returns, the task resigns, logs it, backs off and campaigns again.
+
+        Example::
+
+            async with etcd.election("scheduler").run(work) as task:
+                await serve()
+
+        Args:
+            work: The function to run, called as ``work(leadership)``.
+            value: The value that observers see while this client leads. Empty by default.
+            ttl: The TTL in seconds of the candidacy's lease.
+
+        Returns:
+            The unopened task. Use it in ``async with``.
+
+        Raises:
+            InvalidArgument: An argument is invalid.
+        """
+        check_callback("work", work)
+        campaign = partial(self._campaign_with_retries, to_bytes(value, "value"), to_ttl(ttl))
+        return AsyncLeaderTask(self._core, self._full_name, campaign, work)
+
     async def lead(
         self,
         work: Callable[[AsyncLeadership], Awaitable[T]],
@@ -86,8 +123,11 @@ class AsyncElection:
 
         If leadership is lost before ``work`` finishes, its result or exception is discarded, and
         this client campaigns again and reruns it. Campaigning is retried indefinitely during an
-        outage. The asyncio client cancels ``work`` when leadership is lost. Threads cannot be
-        canceled, so with the blocking client ``work`` must check ``leadership.lost`` itself.
+        outage or an alarm. The asyncio client cancels ``work`` when leadership is lost. Threads
+        cannot be canceled, so with the blocking client ``work`` must check ``leadership.lost``.
+
+        An exception from ``work`` ends this call, even if an outage caused it. For a service that
+        must keep campaigning, use :meth:`run`.
 
         Args:
             work: The function to run, called as ``work(leadership)``. Its exceptions propagate
@@ -104,30 +144,45 @@ class AsyncElection:
         """
         check_callback("work", work)
         while True:
-            leadership = await self._campaign_with_retries(value, ttl)
-            try:
-                result = await run_until(leadership.lost.wait, partial(_work_as, leadership, work))
-                if not leadership.lost:
-                    return cast("T", result)
-            except Exception:
-                if not leadership.lost:
-                    raise
-            finally:
-                await leadership.__aexit__(None, None, None)
+            async with AsyncTerm(self._core) as term:
+                await term.begin(partial(self._campaign_with_retries, value, ttl))
+                leadership = term.leadership
+                try:
+                    result = await term.run(partial(call, work, leadership))
+                    if not leadership.lost:
+                        return cast("T", result)
+                except Exception:
+                    if not leadership.lost:
+                        raise
 
-    async def _campaign_with_retries(self, value: KeyLike, ttl: Ttl) -> AsyncLeadership:
-        """Campaign until this client leads, retrying indefinitely during an outage."""
+    async def _campaign_with_retries(
+        self,
+        value: KeyLike,
+        ttl: Ttl,
+        *,
+        on_queued: Callable[[], None] = lambda: None,
+        on_retry: Callable[[EtcdError], None] = lambda _: None,
+    ) -> AsyncLeadership:
+        """Campaign until this client leads, retrying indefinitely during an outage or an alarm."""
         backoff = BackoffSequence(
             environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS
         )
         while True:
+            self._core.check_not_closing()
             leadership = self.campaign(value, ttl=ttl)
+            leadership._on_queued = on_queued
             try:
                 return await leadership.open()
             except EtcdError as error:
-                if not isinstance(error, ClaimLost) and not is_temporary(error):
+                is_lost = isinstance(error, ClaimLost | LeaseNotFound)
+                if not (is_lost or waits_out(error, f"election {self._full_name}")):
                     raise
+                on_retry(error)
             await sleep(backoff.next_seconds())
+
+    @property
+    def _full_name(self) -> str:
+        return self._core.caller.full_key(self.name).decode(errors="replace")
 
     async def leader(self, *, timeout: Duration | None = None) -> KeyValue | None:
         """Read the current leader.
@@ -327,7 +382,8 @@ class AsyncLeaderWatch:
         try:
             await step()
         except EtcdError as error:
-            if not is_temporary(error):
+            name = self._prefix[:-1].decode(errors="replace")
+            if not waits_out(error, f"observer of election {name}"):
                 raise
             left = deadline - monotonic()
             if left <= 0:
@@ -351,9 +407,3 @@ class AsyncLeaderWatch:
             earlier._end()
         if self._closed:
             watch._end()
-
-
-async def _work_as(
-    leadership: AsyncLeadership, work: Callable[[AsyncLeadership], object]
-) -> object:
-    return await call(work, leadership)

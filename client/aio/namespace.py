@@ -361,7 +361,7 @@ class AsyncNamespace(AsyncKV):
         """Run a task once per period across all machines that call this, for example from cron.
 
         One machine runs the work while the others wait. If it dies or the work raises, the next one
-        takes over, so make the work idempotent. While etcd is unavailable, all machines wait.
+        takes over, so make the work idempotent. During an outage or an alarm, all machines wait.
 
         If leadership is lost, the asyncio client cancels the work. Threads cannot be canceled, so
         blocking work must call ``leadership.lost.check()``, which raises to mark it as unfinished.

@@ -19,7 +19,7 @@ from ..channel.history import Change, History
 from ..channel.plain_password import InsecurePasswordWarning
 from ..channel.subchannel import Runtime
 from ..config import Config
-from ..errors import CallError, EtcdError, LeaseNotFound, NotSent, TimedOut
+from ..errors import CallError, ClientClosed, LeaseNotFound, NotSent, TimedOut
 from ..interceptors.caller import Caller
 from ..interceptors.options import CallOptions
 from ..metadata import override
@@ -66,6 +66,8 @@ class ClientCore(Generic[AnyPump]):
         """The locks and candidacies that may have a key, by its full key."""
         self.leases: OrderedSet[Any] = OrderedSet()
         """The leases that this client has granted and not revoked."""
+        self.terms: OrderedSet[Any] = OrderedSet()
+        """The terms of this client's leaders, which closing must stop and wait for."""
         self.parts: WeakSet[Any] = WeakSet()
         """The :class:`.ServiceBase` objects to rebind after a fork."""
         self.root: Any = self
@@ -73,7 +75,7 @@ class ClientCore(Generic[AnyPump]):
         self.sweeper: list[Any] = []
         """The sweeper of leftover claims, once it is needed."""
         self._claim_checks: list[ClaimChecks] = []
-        self._closed_by: EtcdError | None = None
+        self._closed_by: ClientClosed | None = None
         """Set in the root once closing begins. The channel stays open longer, for the releases."""
 
     def __copy__(self) -> Self:
@@ -233,18 +235,44 @@ class ClientCore(Generic[AnyPump]):
             raise
         report()
 
-    def close(self, error: EtcdError) -> tuple[list[Any], list[Any]]:
-        """End all streams with ``error``, and return the claims and the leases to release.
+    @property
+    def closing(self) -> ClientClosed | None:
+        """The error with which closing ends the streams, or None before it does."""
+        closing: ClientClosed | None = self.root._closed_by
+        return closing
 
-        Their users have been notified of the loss by then.
+    def check_not_closing(self) -> None:
+        """Raise ClientClosed once closing has begun, although unary calls still work."""
+        if closing := self.closing:
+            raise ClientClosed(*closing.args)
+
+    def stop_terms(self, error: ClientClosed) -> list[Any]:
+        """Tell the leaders' functions to stop, and return the terms to wait for.
+
+        Watches end too, because a function may be blocked on one. Leases are still renewed.
         """
         self.root._closed_by = error
-        held = list(self.claims.values()), list(self.leases)
+        terms = [] if self.caller.channel.closed else list(self.terms)
+        for term in terms:
+            term.stop(error)
+        for pump in _alive(self._watches) if terms else ():
+            pump.close(error)
+        return terms
+
+    def close(self, error: ClientClosed) -> tuple[list[Any], list[Any]]:
+        """End all streams with ``error``, and return the claims and the leases to release.
+
+        Their users have been notified of the loss by then. The lease of a leader whose function
+        is still running is left out.
+        """
+        self.root._closed_by = error
+        claims, leases = list(self.claims.values()), list(self.leases)
         for checks in self._claim_checks:
             checks.close()
         for pump in self._pumps():
             pump.close(error)
-        return held
+        in_use = {term.lease_in_use for term in list(self.terms)}
+        return claims, [lease for lease in leases if lease not in in_use]
 
     def unanswered_error(
         self,

@@ -33,7 +33,7 @@ from .drivers.core import SyncCore
 from .drivers.runtime import SyncRuntime
 from .kv import ClientTxn as ClientTxn
 from .namespace import Namespace
-from .release import ReleaseAll
+from .release import ReleaseAll, Term, closing_terms, wait_for_terms
 
 # The service classes were released under this module's path
 if TYPE_CHECKING:
@@ -389,18 +389,27 @@ class Client(Namespace):
         whichever thread or task holds them. Calls in flight and later calls raise ClientClosed,
         also on views and namespaces. It is safe to call again, even after an interruption.
 
+        A function that runs under ``lead``, ``once`` or an election's ``run`` is told to stop
+        first. Its leadership is released only after it has ended, or else left to expire.
+
         Args:
-            timeout: Seconds to spend on releasing if etcd does not respond. None means 2, and 0
-                leaves everything to expire.
+            timeout: Seconds to spend on waiting for such functions and for etcd. None means 2, and
+                0 leaves everything to expire.
         """
         allowed_seconds = closing_seconds(timeout)
         deadline = self._caller.now() + allowed_seconds
-        try:
-            self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
-        finally:  # a cancellation must not leave the leases renewed
-            self._release_and_end(deadline)
+        terms: list[Term] = []
+        with closing_terms(self._core.terms, allowed_seconds):
+            try:
+                self._core.stop_background(allowed_seconds / 2)  # the rest is for the locks
+                terms = self._core.stop_terms(ClientClosed("the client is closed"))
+                # The functions may hold further locks, so those are released as late as possible
+                release_at = deadline - min(allowed_seconds / 2, RELEASE_SECONDS)
+                wait_for_terms(terms, release_at, self._caller.now)
+            finally:  # a cancellation must not leave the leases renewed
+                self._release_and_end(terms, deadline)
 
-    def _release_and_end(self, deadline: float) -> None:
+    def _release_and_end(self, terms: list[Term], deadline: float) -> None:
         claims, leases = self._core.close(ClientClosed("the client is closed"))
         now, share = self._caller.now, self._core.share
         try:
@@ -410,10 +419,17 @@ class Client(Namespace):
                 if group and not self._caller.channel.closed:
                     releasing = ReleaseAll(group, part * max(deadline - now(), 0.0), now)
                     share(releasing.work, releasing.workers, releasing.seconds_left)
+            wait_for_terms(terms, deadline, now)
         finally:
             self._end()
 
-    def close_on_signal(self, number: int = signal.SIGTERM, *, drain: Duration = 1.0) -> None:
+    def close_on_signal(
+        self,
+        number: int = signal.SIGTERM,
+        *,
+        drain: Duration = 1.0,
+        timeout: Duration | None = None,
+    ) -> None:
         """Close the client when the process gets a signal, then let the process exit as usual.
 
         Service registrations are removed first. Locks and leases follow after ``drain``. Call it
@@ -422,13 +438,16 @@ class Client(Namespace):
         Args:
             number: The signal.
             drain: Seconds to wait after removing registrations, so that callers notice.
+            timeout: The timeout of :meth:`close`. Raise it if a leader's function is slow to stop.
         """
         drain_seconds = seconds("drain", drain, or_zero=True) or 0.0
+        closing_seconds(timeout)
 
         def close() -> None:
             if self._core.stop_background(RELEASE_SECONDS):
                 sleep(drain_seconds)
-            self.close()
+            # An override of close() may take no arguments
+            (self.close() if timeout is None else self.close(timeout=timeout))
 
         close_on_signal(close, number)
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import Final, Protocol, TypeVar
 
 from ..error_handler.retry_modes import retries_in_background
@@ -28,6 +28,29 @@ class Held(Protocol):
 
     def _end_on_close(self, seconds: float) -> None:
         """Release the resource within ``seconds``, or raise EtcdError."""
+
+
+class Term(Protocol):
+    """A leader's term (term.py), which a closing client waits for."""
+
+    def closing_client(self, seconds: float) -> AbstractContextManager[None]: ...
+
+    def wait(self, seconds: float) -> None: ...
+
+
+@contextmanager
+def closing_terms(terms: Iterable[Term], seconds: float) -> Iterator[None]:
+    """Surround the closing of a client, so that its terms know who closes it and until when."""
+    with ExitStack() as stack:
+        for term in list(terms):
+            stack.enter_context(term.closing_client(seconds))
+        yield
+
+
+def wait_for_terms(terms: list[Term], deadline: float, clock: Callable[[], float]) -> None:
+    """Wait until the terms have ended or the deadline passes."""
+    for term in terms:
+        term.wait(max(deadline - clock(), 0.0))
 
 
 class ReleaseAll:

@@ -98,6 +98,18 @@ LOCKS_LOST: Final = Metric(
     ("reason",),
     "Number of locks and leaderships that were lost without the application releasing them.",
 )
+LEADERS: Final = Metric(
+    "etcd_client_leaders",
+    "gauge",
+    ("election",),
+    "Number of leader tasks that lead the election. It is 0 while a task is a candidate.",
+)
+LEADER_ERRORS: Final = Metric(
+    "etcd_client_leader_errors_total",
+    "counter",
+    ("election", "stage"),
+    "Number of failed campaigns of leader tasks, and of exceptions from their functions.",
+)
 HELD_WRITE_TIMEOUTS: Final = Metric(
     "etcd_client_held_write_timeouts_total",
     "counter",
@@ -124,6 +136,8 @@ METRICS: Final = (
     LEASES,
     LEASES_LOST,
     LOCKS_LOST,
+    LEADERS,
+    LEADER_ERRORS,
     HELD_WRITE_TIMEOUTS,
     SLOW_CALLS,
 )
@@ -170,6 +184,8 @@ class ClientMetrics(Observer):
         self._attempts: dict[tuple[str, Code], Callable[[float], None]] = {}
         self._streams: dict[object, str] = {}
         self._leases: set[object] = set()
+        self._elections: dict[object, str] = {}
+        self._leaders: set[object] = set()
         for reason in LOSS_CAUSES:  # increase() would miss the loss that creates a series
             meters.counter(LOCKS_LOST, reason)
             if reason != "deleted":
@@ -193,6 +209,8 @@ class ClientMetrics(Observer):
         for rpc in tuple(self._streams.values()):
             yield STREAMS, (rpc,), 1
         yield LEASES, (), len(self._leases)
+        for task, election in tuple(self._elections.items()):
+            yield LEADERS, (election,), task in self._leaders
 
     def call_ended(self, record: CallRecord, error: BaseException | None) -> None:
         rpc, code = record.rpc, Code.OK if error is None else code_of(error)
@@ -249,6 +267,20 @@ class ClientMetrics(Observer):
 
     def lock_lost(self, reason: str) -> None:
         self._count(LOCKS_LOST, reason)
+
+    def leader_task_opened(self, task: object, election: str) -> None:
+        self._elections[task] = election
+        for stage in ("campaign", "work"):
+            self._meters.counter(LEADER_ERRORS, election, stage)
+
+    def leader_task_leads(self, task: object, *, is_leader: bool) -> None:
+        (self._leaders.add if is_leader else self._leaders.discard)(task)
+
+    def leader_task_closed(self, task: object) -> None:
+        self._elections.pop(task, None)
+
+    def leader_task_failed(self, election: str, stage: str) -> None:
+        self._count(LEADER_ERRORS, election, stage)
 
     def _count(self, metric: Metric, *labels: str) -> None:
         self._meters.counter(metric, *labels)()

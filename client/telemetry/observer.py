@@ -53,6 +53,18 @@ class Observer:
     def lock_lost(self, reason: str) -> None:
         """Handle a lock or leadership that was lost without the application releasing it."""
 
+    def leader_task_opened(self, task: object, election: str) -> None:
+        """Handle a leader task that starts to campaign."""
+
+    def leader_task_leads(self, task: object, *, is_leader: bool) -> None:
+        """Handle the start or the end of a leader task's term, which may follow its closing."""
+
+    def leader_task_closed(self, task: object) -> None:
+        """Handle a leader task that no longer campaigns."""
+
+    def leader_task_failed(self, election: str, stage: str) -> None:
+        """Handle an error of a leader task. ``stage`` is ``campaign`` or ``work``."""
+
 
 def code_of(error: BaseException | None) -> Code:
     """Return the status code that a call ended with."""

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from .client.aio.drivers.service_channel import AsyncServiceChannel as AsyncServiceChannel
     from .client.aio.election import AsyncElection as AsyncElection
     from .client.aio.election import AsyncLeaderWatch as AsyncLeaderWatch
+    from .client.aio.leader_task import AsyncLeaderTask as AsyncLeaderTask
     from .client.aio.lease import AsyncLease as AsyncLease
     from .client.aio.lock import AsyncLeadership as AsyncLeadership
     from .client.aio.lock import AsyncLock as AsyncLock
@@ -163,6 +164,7 @@ if TYPE_CHECKING:
     from .client.sync.drivers.service_channel import ServiceChannel as ServiceChannel
     from .client.sync.election import Election as Election
     from .client.sync.election import LeaderWatch as LeaderWatch
+    from .client.sync.leader_task import LeaderTask as LeaderTask
     from .client.sync.lease import Lease as Lease
     from .client.sync.lock import Leadership as Leadership
     from .client.sync.lock import Lock as Lock
@@ -221,11 +223,13 @@ _NAMES = {
     "client.sync.recipes.transaction": "SharedCounter Transaction",
     "client.aio.lock": "AsyncLeadership AsyncLock",
     "client.aio.election": "AsyncElection AsyncLeaderWatch",
+    "client.aio.leader_task": "AsyncLeaderTask",
     "client.aio.lease": "AsyncLease",
     "client.aio.watch": "AsyncWatch",
     "client.aio.client": "AsyncClient",
     "client.sync.lock": "Leadership Lock",
     "client.sync.election": "Election LeaderWatch",
+    "client.sync.leader_task": "LeaderTask",
     "client.sync.lease": "Lease",
     "client.sync.watch": "Watch",
     "client.sync.client": "Client",

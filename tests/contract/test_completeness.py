@@ -21,6 +21,7 @@ COVERED_BY = {
     "Lock": "lock",
     "Election": "election",
     "Leadership": "election",
+    "LeaderTask": "election",
     "LeaderWatch": "election",
     "Barrier": "recipes_coordination",
     "DoubleBarrier": "recipes_coordination",

@@ -63,3 +63,18 @@ def test_lead(etcd, direct, work):
 
     assert etcd.election("e").lead(work(report), "me", ttl=TTL) == (b"me", {TTL})
     assert etcd.election("e").leader() is None
+
+
+def test_run_hands_over_when_the_leader_closes(etcd, work):
+    election, fences = etcd.election("e"), []
+    lead = work(lambda leadership: fences.append(leadership.fence) or leadership.lost.wait())
+    with election.run(lead, "first", ttl=TTL) as first:
+        second = election.run(lead, "second", ttl=TTL).open()
+        assert (first.is_leader, second.is_leader) == (True, False)
+        assert granted_ttls(etcd, "e/") == {TTL}
+        eventually(lambda: fences, DEADLINE)
+    eventually(lambda: len(fences) == 2, DEADLINE)
+    assert (first.is_leader, second.is_leader) == (False, True)
+    assert (election.leader().value, second.last_error) == (b"second", "")
+    second.close()
+    assert election.leader() is None

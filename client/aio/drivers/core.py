@@ -13,7 +13,7 @@ from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble
 from ...core.core import ClientCore
-from ...errors import ClientClosed, EtcdError, raise_as_misuse
+from ...errors import ClientClosed, raise_as_misuse
 from ...interceptors.caller import Caller
 from ...runtime.async_background import Background, Work, stop_all
 from ...runtime.clock import clock_that_counts_sleep
@@ -100,7 +100,11 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         """Stop the background work, waiting up to ``seconds``. Return whether there was any."""
         return not self.runtime.has_outlived_loop() and await stop_all(self._running, seconds)
 
-    def close(self, error: EtcdError) -> tuple[list[Any], list[Any]]:
+    def stop_terms(self, error: ClientClosed) -> list[Any]:
+        """Stop the leaders; see :meth:`.ClientCore.stop_terms`. Raises WrongEventLoop."""
+        return [] if self.runtime.has_outlived_loop() else super().stop_terms(error)
+
+    def close(self, error: ClientClosed) -> tuple[list[Any], list[Any]]:
         """End all streams; see :meth:`.ClientCore.close`. Raises WrongEventLoop."""
         if self.runtime.has_outlived_loop():  # nothing is waiting for them anymore
             return [], []

@@ -219,6 +219,12 @@ class AsyncRuntime:
         if self._discovering is not None:
             self._discovering.cancel()
 
+    async def end(self) -> None:
+        """Close all connections, and wait until all background work has ended."""
+        subchannels = self.channel.close()
+        self.stop()
+        await self.close_all(subchannels)
+
     def abandon(self) -> None:
         """Clean up after a client that was dropped without being closed. Any thread may call it.
 

@@ -8,15 +8,16 @@ from typing import Final, TypeVar
 
 from .... import environment
 from ...error_handler.backoff import BackoffSequence
-from ...error_handler.retry_modes import is_temporary
+from ...error_handler.retry_modes import waits_out
 from ...errors import EtcdError
 from ...recipes.periods import Task
-from ...runtime.async_waiting import call, run_until, sleep
+from ...runtime.async_waiting import call, sleep
 from ..drivers.core import AsyncCore
 from ..election import AsyncElection
 from ..kv import AsyncKV
 from ..lease import AsyncLeases
 from ..lock import AsyncLeadership
+from ..term import AsyncTerm
 
 T = TypeVar("T")
 
@@ -35,29 +36,28 @@ async def once(
 ) -> bool:
     """Become leader and run the work unless it is done. Return whether this call completed it."""
     kv, election = AsyncKV(core), AsyncElection(core, task.election)
+    what = f"election {election._full_name}"
     while True:
-        leadership = await election._campaign_with_retries(own_name, ttl)
-        try:
-            if await _retry_transient(partial(kv.count, task.done)):
+        async with AsyncTerm(core) as term:
+            await term.begin(partial(election._campaign_with_retries, own_name, ttl))
+            if await _retry_in_outage(what, partial(kv.count, task.done)):
                 return False
-            if await _finish(work, leadership):
-                await _retry_transient(partial(_record, core, task, own_name))
+            if await _finish(work, term):
+                core.check_not_closing()  # the work was told to stop, and may have returned early
+                await _retry_in_outage(what, partial(_record, core, task, own_name))
                 return True
-        finally:
-            await leadership.__aexit__(None, None, None)
 
 
-async def _finish(
-    work: Callable[[AsyncLeadership], Awaitable[object]], leadership: AsyncLeadership
-) -> bool:
+async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: AsyncTerm) -> bool:
     """Run the work. Return False if leadership was lost before it finished."""
+    leadership = term.leadership
 
     async def finish() -> bool:
         await call(work, leadership)
         return True
 
     try:
-        return not leadership.lost and bool(await run_until(leadership.lost.wait, finish))
+        return bool(await term.run(finish))
     except Exception:
         if not leadership.lost:
             raise
@@ -70,13 +70,13 @@ async def _record(core: AsyncCore, task: Task, own_name: bytes) -> None:
     await AsyncKV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-async def _retry_transient(request: Callable[[], Awaitable[T]]) -> T:
-    """Send a request, and retry transient errors indefinitely."""
+async def _retry_in_outage(what: str, request: Callable[[], Awaitable[T]]) -> T:
+    """Send a request, and retry it indefinitely during an outage or an alarm."""
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         try:
             return await request()
         except EtcdError as error:
-            if not is_temporary(error):
+            if not waits_out(error, what):
                 raise
         await sleep(backoff.next_seconds())

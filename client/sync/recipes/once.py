@@ -9,15 +9,16 @@ from typing import Final, TypeVar
 
 from .... import environment
 from ...error_handler.backoff import BackoffSequence
-from ...error_handler.retry_modes import is_temporary
+from ...error_handler.retry_modes import waits_out
 from ...errors import EtcdError
 from ...recipes.periods import Task
-from ...runtime.waiting import call, run_until, sleep
+from ...runtime.waiting import call, sleep
 from ..drivers.core import SyncCore
 from ..election import Election
 from ..kv import KV
 from ..lease import Leases
 from ..lock import Leadership
+from ..term import Term
 
 T = TypeVar("T")
 
@@ -36,27 +37,28 @@ def once(
 ) -> bool:
     """Become leader and run the work unless it is done. Return whether this call completed it."""
     kv, election = KV(core), Election(core, task.election)
+    what = f"election {election._full_name}"
     while True:
-        leadership = election._campaign_with_retries(own_name, ttl)
-        try:
-            if _retry_transient(partial(kv.count, task.done)):
+        with Term(core) as term:
+            term.begin(partial(election._campaign_with_retries, own_name, ttl))
+            if _retry_in_outage(what, partial(kv.count, task.done)):
                 return False
-            if _finish(work, leadership):
-                _retry_transient(partial(_record, core, task, own_name))
+            if _finish(work, term):
+                core.check_not_closing()  # the work was told to stop, and may have returned early
+                _retry_in_outage(what, partial(_record, core, task, own_name))
                 return True
-        finally:
-            leadership.__exit__(None, None, None)
 
 
-def _finish(work: Callable[[Leadership], object], leadership: Leadership) -> bool:
+def _finish(work: Callable[[Leadership], object], term: Term) -> bool:
     """Run the work. Return False if leadership was lost before it finished."""
+    leadership = term.leadership
 
     def finish() -> bool:
         call(work, leadership)
         return True
 
     try:
-        return not leadership.lost and bool(run_until(leadership.lost.wait, finish))
+        return bool(term.run(finish))
     except Exception:
         if not leadership.lost:
             raise
@@ -69,13 +71,13 @@ def _record(core: SyncCore, task: Task, own_name: bytes) -> None:
     KV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-def _retry_transient(request: Callable[[], T]) -> T:
-    """Send a request, and retry transient errors indefinitely."""
+def _retry_in_outage(what: str, request: Callable[[], T]) -> T:
+    """Send a request, and retry it indefinitely during an outage or an alarm."""
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         try:
             return request()
         except EtcdError as error:
-            if not is_temporary(error):
+            if not waits_out(error, what):
                 raise
         sleep(backoff.next_seconds())

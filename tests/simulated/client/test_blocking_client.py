@@ -88,7 +88,15 @@ def settings(etcd):
     etcd.settings("shop", make_dataclass("Empty", [])).open()
 
 
-USES = watch, lease, lock, cache, registration, bulk, snapshot, job, settings
+def leader(etcd):
+    etcd.election("job").lead(lambda leadership: leadership.lost.wait())
+
+
+def leader_task(etcd):
+    etcd.election("job").run(lambda leadership: leadership.lost.wait()).open()
+
+
+USES = watch, lease, lock, cache, registration, bulk, snapshot, job, settings, leader, leader_task
 
 
 @pytest.mark.etcd_simulation(seeds=scaled(1, 20), size=1)

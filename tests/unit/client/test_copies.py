@@ -117,7 +117,7 @@ ONE_API = {
     *("Barrier", "Client", "DoubleBarrier", "Election", "Job", "JobQueue", "LeaderWatch"),
     *("Leadership", "Lease", "LiveSettings", "Lock", "Mirror", "MirrorMaker", "Namespace"),
     *("Party", "Registration", "Releases", "ServiceChannel", "Services", "SharedCounter"),
-    *("Transaction", "Watch"),
+    *("LeaderTask", "Transaction", "Watch"),
 }
 LIVE = ONE_API | {f"Async{name}" for name in ONE_API} | {"Call"}
 """An object with connections cannot be sent to another process."""

@@ -105,6 +105,7 @@ RECIPES = {
     "campaign": proclaim,
     "observe": observe,
     "lead": lambda etcd, _: etcd.election("e").lead(work, ttl=TTL),
+    "leader task": lambda etcd, _: enter(etcd.election("e").run(work, ttl=TTL)),
     "once": lambda etcd, _: etcd.once("o", work, ttl=TTL),
     "barrier": hold_barrier,
     "barrier wait": lambda etcd, _: etcd.barrier("b").wait(),
