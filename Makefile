@@ -138,7 +138,7 @@ $(OLDEST)/.installed: $(STAMP)
 	$(OLDEST_PYTHON) -m tests.support.oldest_dependencies > $(OLDEST)/constraints.txt
 	$(BIN)/uv --quiet pip install --python $(OLDEST) --constraint $(OLDEST)/constraints.txt \
 		--editable '.[test]' \
-		anyio dynaconf eventlet gevent gunicorn opentelemetry-instrumentation-grpc pydantic-settings \
+		anyio APScheduler dynaconf eventlet gevent gunicorn opentelemetry-instrumentation-grpc pydantic-settings \
 		"pyuwsgi; sys_platform == 'linux' and python_version < '3.14'"
 	@touch $@
 

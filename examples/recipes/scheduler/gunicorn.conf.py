@@ -1,0 +1,19 @@
+"""A scheduler beside any WSGI application. Run ``gunicorn --workers 4 shop:app`` here."""
+
+from functools import partial
+from typing import Any
+
+from jobs import run_scheduler
+
+from etcd_pinwheel import Client
+
+
+def post_worker_init(worker: Any) -> None:
+    worker.etcd = etcd = Client()
+    worker.scheduler = etcd.election("scheduler").run(partial(run_scheduler, etcd)).open()
+
+
+def worker_exit(server: Any, worker: Any) -> None:
+    if hasattr(worker, "scheduler"):  # gunicorn also calls this for a worker that failed to start
+        worker.scheduler.close()
+        worker.etcd.close()
