@@ -22,7 +22,8 @@ from tests.support.search.plan import (
     blocking_seeds,
     draw,
 )
-from tests.support.search.planted import BUGS, configuring, suitable_plans
+from tests.support.search.planted import BUGS
+from tests.support.search.planting import configuring, suitable_plans
 from tests.support.search.properties import check
 from tests.support.search.proxies import PROXIES
 from tests.support.search.recipes import RECIPES

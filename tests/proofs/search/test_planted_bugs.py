@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.support.search.planted import BUGS, attempts
+from tests.support.search.planted import BUGS
+from tests.support.search.planting import attempts
 
 
 @pytest.mark.timeout(1200)  # a miss runs every suitable seed
