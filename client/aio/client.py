@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 import sys
 import warnings
+import weakref
 from collections.abc import AsyncGenerator, Iterable, Mapping
 from functools import cached_property
 from types import TracebackType
@@ -32,7 +33,7 @@ from .drivers.core import AsyncCore
 from .drivers.runtime import AsyncRuntime
 from .kv import AsyncClientTxn as AsyncClientTxn
 from .namespace import AsyncNamespace
-from .release import ReleaseAll, Term, closing_terms, wait_for_terms
+from .release import CloseCall, ReleaseAll, Term, wait_for_terms
 
 # The service classes were released under this module's path
 if TYPE_CHECKING:
@@ -90,6 +91,7 @@ class AsyncClient(AsyncNamespace):
 
             self.config = redirect(self.config, isolation)
         core, prefix = AsyncCore.of(self.config), self.config.namespace
+        core.client = weakref.ref(self)
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
         environment.current().retain(self)
@@ -132,6 +134,7 @@ class AsyncClient(AsyncNamespace):
         runtime.discard_connections()
         fresh = core.duplicate(runtime.endpoint_set.current_config())
         fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
+        fresh.client = core.root.client
         for part in list(core.parts):
             part.move(fresh)
 
@@ -397,17 +400,29 @@ class AsyncClient(AsyncNamespace):
                 0 leaves everything to expire.
         """
         allowed_seconds = closing_seconds(timeout)
+        root, call = self._core.root, CloseCall(allowed_seconds)
+        terms = list(root.terms)
+        if root.close_call is None:
+            root.close_call = call if terms else None
+        elif timeout is None and not any(term.is_caller for term in terms):
+            await root.close_call.wait()  # the end of a `with` block must not cut its wait short
+        try:
+            await self._close_within(allowed_seconds)
+        finally:
+            call.ended.set()
+
+    async def _close_within(self, allowed_seconds: float) -> None:
         deadline = self._caller.now() + allowed_seconds
-        terms: list[Term] = []
-        with closing_terms(self._core.terms, allowed_seconds):
-            try:
-                await self._core.stop_background(allowed_seconds / 2)  # the rest is for the locks
-                terms = self._core.stop_terms(ClientClosed("the client is closed"))
-                # The functions may hold further locks, so those are released as late as possible
-                release_at = deadline - min(allowed_seconds / 2, RELEASE_SECONDS)
-                await wait_for_terms(terms, release_at, self._caller.now)
-            finally:  # a cancellation must not leave the leases renewed
-                await self._release_and_end(terms, deadline)
+        try:
+            await self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
+            terms = self._core.stop_terms(ClientClosed("the client is closed"))
+            # The functions may hold further locks, so those are released as late as possible
+            release_at = deadline - min(allowed_seconds / 2, RELEASE_SECONDS)
+            await wait_for_terms(terms, release_at, self._caller.now)
+        except BaseException:  # a cancellation must not leave the leases renewed
+            await self._release_and_end([], deadline)
+            raise
+        await self._release_and_end(terms, deadline)
 
     async def _release_and_end(self, terms: list[Term], deadline: float) -> None:
         claims, leases = self._core.close(ClientClosed("the client is closed"))

@@ -160,7 +160,7 @@ class AsyncElection:
         value: KeyLike,
         ttl: Ttl,
         *,
-        on_queued: Callable[[], None] = lambda: None,
+        on_queued: Callable[[], None] | None = None,
         on_retry: Callable[[EtcdError], None] = lambda _: None,
     ) -> AsyncLeadership:
         """Campaign until this client leads, retrying indefinitely during an outage or an alarm."""

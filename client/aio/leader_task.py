@@ -54,6 +54,8 @@ class AsyncLeaderTask:
         work: Callable[[AsyncLeadership], Awaitable[object]],
     ) -> None:
         self._core = core
+        self._client = core.root.client()
+        """Keeps the client from being collected, which would end the task silently."""
         self._observer = core.caller.observer
         self._name = name
         """The election's name, with any namespace prefix."""
@@ -77,6 +79,8 @@ class AsyncLeaderTask:
     @property
     def last_error(self) -> str:
         """Why the task cannot campaign, or else what the last run raised, or an empty string."""
+        if self._worker is not None and not self._has_started.is_set():
+            return self._campaign_error or "etcd has not responded yet"
         return self._campaign_error or self._work_error
 
     @undone_by(lambda task, _: task.close())
@@ -122,7 +126,10 @@ class AsyncLeaderTask:
         if (term := self._term) is not None:
             term.stop()
         await self._worker.stop()
-        if (term := self._term) is not None:
+        if (term := self._term) is not None and not term.is_caller:
+            await term.wait(ttl := term.leadership._lease.ttl)
+            if term.is_working:
+                self._warn(f"the function has not stopped after {ttl} s, and blocks the handover")
             await term.wait()
 
     async def __aenter__(self) -> Self:
@@ -219,9 +226,12 @@ class AsyncLeaderTask:
             raise
         if not isinstance(result, BaseException):
             if not leadership.lost:
-                events.recipe_failing(f"election {self._name}", "the leader's function returned")
+                self._warn("the function returned before leadership.lost was set, so it resigns")
         elif not (leadership.lost and isinstance(result, EtcdError)):
             self._on_work_failed(result)
+
+    def _warn(self, reason: str) -> None:
+        events.leader_work_doubtful(self._name, reason)
 
     def _on_work_failed(self, error: BaseException) -> None:
         self._work_error = events.describe(error)

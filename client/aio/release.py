@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import contextmanager
 from typing import Final, Protocol, TypeVar
 
 from ..error_handler.retry_modes import retries_in_background
 from ..runtime import events
 from ..runtime.async_background import Work
-from ..runtime.async_waiting import shielded, sleep
-from ..streams.release import Backlog, retry_delay
+from ..runtime.async_waiting import Event, running, shielded, sleep
+from ..streams.release import RELEASE_SECONDS, Backlog, retry_delay
 
 MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""
@@ -29,21 +29,25 @@ class Held(Protocol):
         """Release the resource within ``seconds``, or raise EtcdError."""
 
 
-class Term(Protocol):
-    """A leader's term (term.py), which a closing client waits for."""
+class CloseCall:
+    """A call of the client's ``close`` that has to wait for leaders' functions (term.py)."""
 
-    def closing_client(self, seconds: float) -> AbstractContextManager[None]: ...
+    def __init__(self, seconds: float) -> None:
+        self.caller = running()
+        self.seconds = seconds
+        self.ended = Event()
+
+    async def wait(self) -> None:
+        """Wait until the call has ended, unless a signal handler is interrupting it."""
+        if running() is not self.caller and not self.ended.is_set():
+            await self.ended.wait(self.seconds + RELEASE_SECONDS)
+            await sleep(0)  # its caller goes first, which may be about to exit the process
+
+
+class Term(Protocol):
+    """A leader's term."""
 
     async def wait(self, seconds: float) -> None: ...
-
-
-@contextmanager
-def closing_terms(terms: Iterable[Term], seconds: float) -> Iterator[None]:
-    """Surround the closing of a client, so that its terms know who closes it and until when."""
-    with ExitStack() as stack:
-        for term in list(terms):
-            stack.enter_context(term.closing_client(seconds))
-        yield
 
 
 async def wait_for_terms(terms: list[Term], deadline: float, clock: Callable[[], float]) -> None:

@@ -4,17 +4,17 @@
 
     elected --> function runs --> function has ended --> resigned
                      |
-                     +-- the client closes --> stop(), wait() --> timeout: the lease expires
+                     +-- the client closes --> stop(), wait() --> timeout: renewal ends
 
-A function that closes the client itself, or whose thread does so in a signal handler, cannot be
-waited for. Its term resigns afterward, on a connection of its own.
+A function outlives ``close`` if it is slow, or if its own thread or task makes that call. The lease
+is then left to expire. If the function ends first, the term resigns on a connection of its own.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import partial
 from types import TracebackType
 from typing import Self, TypeVar
@@ -23,11 +23,13 @@ from ...ordered_set import OrderedSet
 from ..errors import ClientClosed, EtcdError
 from ..operations.lease import revoke_until_known
 from ..runtime.async_background import Background, Work
-from ..runtime.async_waiting import Event, cleanup, run_until, running, shielded, sleep
+from ..runtime.async_waiting import Event, cleanup, run_until, running, shielded
+from ..streams.release import RELEASE_SECONDS
 from ..streams.renewal import LossReason
 from .drivers.core import AsyncCore
 from .lease import AsyncLease
 from .lock import AsyncLeadership
+from .release import CloseCall
 
 T = TypeVar("T")
 
@@ -42,13 +44,10 @@ class AsyncTerm:
         self._core = core
         self._runners: list[object] = []
         """The threads or tasks that the term depends on, which therefore must not wait for it."""
-        self._has_begun = self._is_working = False
+        self._has_begun = self.is_working = False
         self._ended = Event()
         self._background: Background | None = None
-        self._client_closed: Event | None = None
-        """Exists once the client's ``close`` is called, and is set when that call ends."""
-        self._own_close_seconds: float | None = None
-        """The timeout of that call, if the term's own thread or task has made it."""
+        self._has_kept_lease = False
 
     @shielded
     async def begin(self, campaign: Callable[[], Awaitable[AsyncLeadership]]) -> None:
@@ -65,12 +64,12 @@ class AsyncTerm:
     async def run(self, work: Callable[[], Awaitable[T]]) -> T | None:
         """Run the function. Return None if the loss of leadership prevents or cancels it."""
         try:
-            self._is_working = True  # first, so that close() sees this or has set ``lost``
+            self.is_working = True  # first, so that close() sees this or has set ``lost``
             if self.leadership.lost:
                 return None
             return await run_until(self._wait_for_stop, partial(self._run_here, work))
         finally:
-            self._is_working = False
+            self.is_working = False
 
     async def _run_here(self, work: Callable[[], Awaitable[T]]) -> T:
         self._runners.append(running())
@@ -78,13 +77,13 @@ class AsyncTerm:
 
     async def _wait_for_stop(self) -> None:
         await self.leadership.lost.wait()
-        if self._own_close_seconds is not None:  # a cancellation would leave the client half closed
-            await self._wait_for_close()
+        if (call := self._close_call) and call.caller in self._runners:
+            await call.wait()  # a cancellation would leave the client half closed
 
-    async def _wait_for_close(self) -> None:
-        if self._client_closed is not None:
-            await self._client_closed.wait()
-            await sleep(0)  # its caller goes first
+    @property
+    def _close_call(self) -> CloseCall | None:
+        call: CloseCall | None = self._core.root.close_call
+        return call
 
     # Stopping
 
@@ -94,29 +93,20 @@ class AsyncTerm:
 
     async def wait(self, seconds: float = math.inf) -> None:
         """Wait until the term has ended, unless it depends on the caller."""
-        if not self._is_caller and await self._ended.wait(seconds) and self._background:
+        if not self.is_caller and await self._ended.wait(seconds) and self._background:
             await self._background.stop()
 
     @property
-    def _is_caller(self) -> bool:
+    def is_caller(self) -> bool:
         """Whether the current thread or task runs this term."""
         return running() in self._runners
 
-    @property
-    def lease_in_use(self) -> AsyncLease | None:
-        """The lease that must not be revoked yet, or None if the function is not running."""
-        return self.leadership._lease if self._is_working else None
-
-    @contextmanager
-    def closing_client(self, seconds: float) -> Iterator[None]:
-        """Surround a call of the client's ``close``, whose timeout is ``seconds``."""
-        self._client_closed = closed = Event()
-        if self._is_caller:
-            self._own_close_seconds = seconds
-        try:
-            yield
-        finally:
-            closed.set()
+    def keep_lease(self) -> AsyncLease | None:
+        """Return the lease that a closing client must not revoke, if the function is running."""
+        if not self.is_working:
+            return None
+        self._has_kept_lease = True
+        return self.leadership._lease
 
     # Resigning
 
@@ -132,9 +122,10 @@ class AsyncTerm:
     ) -> None:
         await self.end()
         # The ClientClosed that follows may end the process, which would cut the closing short.
-        # Another term may be waiting for this caller, though.
-        if not self._core.terms and (error is None or isinstance(error, ClientClosed)):
-            await self._wait_for_close()
+        # Another leader's function may be waiting for this caller, though.
+        is_awaited = any(term.is_working for term in list(self._core.terms))
+        if (call := self._close_call) and kind in (None, ClientClosed) and not is_awaited:
+            await call.wait()
 
     @shielded
     @cleanup
@@ -143,14 +134,16 @@ class AsyncTerm:
         try:
             if self._has_begun:
                 await self.leadership.__aexit__(None, None, None)
-                if self._own_close_seconds and self.leadership._lease._needs_revoking:
-                    await self._resign_after_close(self._own_close_seconds)
+                if self._has_kept_lease and (call := self._close_call) and call.seconds:
+                    await self._resign_after_close(min(call.seconds, RELEASE_SECONDS))
         finally:
             self._core.terms.discard(self)
             self._ended.set()
 
     async def _resign_after_close(self, seconds: float) -> None:
         closed, lease_id = self._core, self.leadership._lease.id
+        if not self.leadership._lease._needs_revoking:
+            return
         with suppress(EtcdError):  # the lease expires instead
             core = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
             try:

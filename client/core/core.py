@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from copy import copy
 from functools import partial
@@ -68,6 +68,10 @@ class ClientCore(Generic[AnyPump]):
         """The leases that this client has granted and not revoked."""
         self.terms: OrderedSet[Any] = OrderedSet()
         """The terms of this client's leaders, which closing must stop and wait for."""
+        self.close_call: Any = None
+        """In the root, the first ``close`` that found any terms."""
+        self.client: Callable[[], object] = lambda: None
+        """In the root, a weak reference to the client, which closes when it is collected."""
         self.parts: WeakSet[Any] = WeakSet()
         """The :class:`.ServiceBase` objects to rebind after a fork."""
         self.root: Any = self
@@ -271,7 +275,7 @@ class ClientCore(Generic[AnyPump]):
             checks.close()
         for pump in self._pumps():
             pump.close(error)
-        in_use = {term.lease_in_use for term in list(self.terms)}
+        in_use = {term.keep_lease() for term in list(self.terms)}
         return claims, [lease for lease in leases if lease not in in_use]
 
     def unanswered_error(

@@ -349,6 +349,17 @@ def alarm_blocks(what: str, error: Exception) -> None:
         reentrancy.defer_log(lambda: _log("warning", "recipe_failing", what=what, reason=reason))
 
 
+def leader_work_doubtful(election: str, reason: str) -> None:
+    """Warn that the function of a leader task returned early or does not stop.
+
+    Its author needs to see this, so Python writes it to stderr if logging is not configured.
+    """
+    if _admit(("leader_work_doubtful", election, reason)) is not None:
+        fields = {"election": election, "reason": reason}
+        environment.current().record("leader_work_doubtful", fields)
+        reentrancy.defer_log(lambda: _log("warning", "leader_work_doubtful", **fields))
+
+
 def leader_work_failed(election: str, error: BaseException) -> None:
     """Log an exception from the function of a leader task."""
     background_error("leader_work_failed", error, election=election)

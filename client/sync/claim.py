@@ -72,6 +72,9 @@ MAX_SHOWN_BYTES: Final = 100
 class Claim:
     """A place in the queue of a lock or an election. Use it in ``with``."""
 
+    _on_queued: Callable[[], None] | None = None
+    """Called when the key exists and the claim starts to wait for its turn."""
+
     def __init__(
         self,
         core: SyncCore,
@@ -101,8 +104,6 @@ class Claim:
         self._deletion: KeyDeletion | None = None
         """Detects deletion of the key, even if the lease stays alive."""
         self._stop_checks: Callable[[], None] = lambda: None
-        self._on_queued: Callable[[], None] = lambda: None
-        """Called when the key exists and the claim starts to wait for its turn."""
         self._deadline = math.inf
         """The monotonic time at which waiting times out."""
         self._holder: KeyValue | None = None
@@ -169,7 +170,8 @@ class Claim:
         self._deletion.start(joined.revision)
         if not joined.holds:
             self._deadline, self._holder = monotonic() + self._seconds_to_wait(), joined.holder
-            self._on_queued()
+            if self._on_queued is not None:
+                self._on_queued()
             self._wait_for_turn(joined.own)
         self._start_checks(joined.own)
         self._raise_if_lost()

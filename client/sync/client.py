@@ -6,6 +6,7 @@ from __future__ import annotations
 import signal
 import sys
 import warnings
+import weakref
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
 from types import TracebackType
@@ -33,7 +34,7 @@ from .drivers.core import SyncCore
 from .drivers.runtime import SyncRuntime
 from .kv import ClientTxn as ClientTxn
 from .namespace import Namespace
-from .release import ReleaseAll, Term, closing_terms, wait_for_terms
+from .release import CloseCall, ReleaseAll, Term, wait_for_terms
 
 # The service classes were released under this module's path
 if TYPE_CHECKING:
@@ -91,6 +92,7 @@ class Client(Namespace):
 
             self.config = redirect(self.config, isolation)
         core, prefix = SyncCore.of(self.config), self.config.namespace
+        core.client = weakref.ref(self)
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
         environment.current().retain(self)
@@ -133,6 +135,7 @@ class Client(Namespace):
         runtime.discard_connections()
         fresh = core.duplicate(runtime.endpoint_set.current_config())
         fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
+        fresh.client = core.root.client
         for part in list(core.parts):
             part.move(fresh)
 
@@ -397,17 +400,29 @@ class Client(Namespace):
                 0 leaves everything to expire.
         """
         allowed_seconds = closing_seconds(timeout)
+        root, call = self._core.root, CloseCall(allowed_seconds)
+        terms = list(root.terms)
+        if root.close_call is None:
+            root.close_call = call if terms else None
+        elif timeout is None and not any(term.is_caller for term in terms):
+            root.close_call.wait()  # the end of a `with` block must not cut its wait short
+        try:
+            self._close_within(allowed_seconds)
+        finally:
+            call.ended.set()
+
+    def _close_within(self, allowed_seconds: float) -> None:
         deadline = self._caller.now() + allowed_seconds
-        terms: list[Term] = []
-        with closing_terms(self._core.terms, allowed_seconds):
-            try:
-                self._core.stop_background(allowed_seconds / 2)  # the rest is for the locks
-                terms = self._core.stop_terms(ClientClosed("the client is closed"))
-                # The functions may hold further locks, so those are released as late as possible
-                release_at = deadline - min(allowed_seconds / 2, RELEASE_SECONDS)
-                wait_for_terms(terms, release_at, self._caller.now)
-            finally:  # a cancellation must not leave the leases renewed
-                self._release_and_end(terms, deadline)
+        try:
+            self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
+            terms = self._core.stop_terms(ClientClosed("the client is closed"))
+            # The functions may hold further locks, so those are released as late as possible
+            release_at = deadline - min(allowed_seconds / 2, RELEASE_SECONDS)
+            wait_for_terms(terms, release_at, self._caller.now)
+        except BaseException:  # a cancellation must not leave the leases renewed
+            self._release_and_end([], deadline)
+            raise
+        self._release_and_end(terms, deadline)
 
     def _release_and_end(self, terms: list[Term], deadline: float) -> None:
         claims, leases = self._core.close(ClientClosed("the client is closed"))

@@ -161,7 +161,7 @@ class Election:
         value: KeyLike,
         ttl: Ttl,
         *,
-        on_queued: Callable[[], None] = lambda: None,
+        on_queued: Callable[[], None] | None = None,
         on_retry: Callable[[EtcdError], None] = lambda _: None,
     ) -> Leadership:
         """Campaign until this client leads, retrying indefinitely during an outage or an alarm."""

@@ -55,6 +55,8 @@ class LeaderTask:
         work: Callable[[Leadership], object],
     ) -> None:
         self._core = core
+        self._client = core.root.client()
+        """Keeps the client from being collected, which would end the task silently."""
         self._observer = core.caller.observer
         self._name = name
         """The election's name, with any namespace prefix."""
@@ -78,6 +80,8 @@ class LeaderTask:
     @property
     def last_error(self) -> str:
         """Why the task cannot campaign, or else what the last run raised, or an empty string."""
+        if self._worker is not None and not self._has_started.is_set():
+            return self._campaign_error or "etcd has not responded yet"
         return self._campaign_error or self._work_error
 
     @undone_by(lambda task, _: task.close())
@@ -123,7 +127,10 @@ class LeaderTask:
         if (term := self._term) is not None:
             term.stop()
         self._worker.stop()
-        if (term := self._term) is not None:
+        if (term := self._term) is not None and not term.is_caller:
+            term.wait(ttl := term.leadership._lease.ttl)
+            if term.is_working:
+                self._warn(f"the function has not stopped after {ttl} s, and blocks the handover")
             term.wait()
 
     def __enter__(self) -> Self:
@@ -218,9 +225,12 @@ class LeaderTask:
             raise
         if not isinstance(result, BaseException):
             if not leadership.lost:
-                events.recipe_failing(f"election {self._name}", "the leader's function returned")
+                self._warn("the function returned before leadership.lost was set, so it resigns")
         elif not (leadership.lost and isinstance(result, EtcdError)):
             self._on_work_failed(result)
+
+    def _warn(self, reason: str) -> None:
+        events.leader_work_doubtful(self._name, reason)
 
     def _on_work_failed(self, error: BaseException) -> None:
         self._work_error = events.describe(error)

@@ -1,8 +1,11 @@
 """Leader election."""
 
+import gc
+import weakref
+
 import pytest
 
-from etcd_pinwheel import ClaimLost, WaitTimedOut, put
+from etcd_pinwheel import ClaimLost, Client, WaitTimedOut, put
 from tests.support.contract import BRIEF, DEADLINE, TTL, granted_ttls
 from tests.support.waiting import eventually
 
@@ -78,3 +81,13 @@ def test_run_hands_over_when_the_leader_closes(etcd, work):
     assert (election.leader().value, second.last_error) == (b"second", "")
     second.close()
     assert election.leader() is None
+
+
+def test_a_task_keeps_its_client_from_being_collected(server):
+    etcd = Client(server.endpoint)
+    task = etcd.election("e").run(lambda leadership: leadership.lost.wait(), ttl=TTL).open()
+    reference = weakref.ref(etcd)
+    del etcd
+    gc.collect()
+    with reference():
+        assert task.is_leader

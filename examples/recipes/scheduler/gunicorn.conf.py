@@ -3,12 +3,12 @@
 from functools import partial
 from typing import Any
 
-from jobs import run_scheduler
-
-from etcd_pinwheel import Client
-
 
 def post_worker_init(worker: Any) -> None:
+    from jobs import run_scheduler  # imported in the worker, so that a reload picks up new code
+
+    from etcd_pinwheel import Client
+
     worker.etcd = etcd = Client()
     worker.scheduler = etcd.election("scheduler").run(partial(run_scheduler, etcd)).open()
 

@@ -67,7 +67,7 @@ async def test_the_asyncio_client_waits_within_its_timeout(
     await etcd.close(timeout=allowed)
     assert now() - began <= min(cleanup_seconds, allowed or 2) + PROMPT
     assert not await direct.lock("other").locked()
-    async with direct.election(ELECTION).campaign(timeout=0 if is_in_time else TTL + 1):
+    async with direct.election(ELECTION).campaign(timeout=0 if is_in_time else 1 + SLACK):
         assert ends
     assert bool(await direct.get("saved")) == is_in_time
     await leading
@@ -90,7 +90,7 @@ def test_the_blocking_client_waits_within_its_timeout(
     etcd.close(timeout=allowed)
     assert cluster.timeline.seconds - began <= min(cleanup_seconds, allowed or 2) + SLACK
     assert not etcd_client.lock("other").locked()
-    with etcd_client.election(ELECTION).campaign(timeout=0 if is_in_time else TTL + 1):
+    with etcd_client.election(ELECTION).campaign(timeout=0 if is_in_time else 1 + SLACK):
         assert ends
     assert not etcd_client.count("job.once/done/", prefix=True), "the job may have stopped early"
     leading.result()
@@ -186,3 +186,38 @@ def test_nested_leaderships_are_all_released(etcd_cluster, etcd_client):
     etcd.close()
     assert etcd_client.count("", prefix=True) == 0
     leading.result()
+
+
+async def stubborn(_):
+    try:
+        await asyncio.Event().wait()
+    finally:
+        await asyncio.sleep(3 * TTL)
+
+
+async def test_the_lease_of_a_function_that_does_not_stop_expires(etcd, direct):
+    leading = await lead_async("lead", etcd, stubborn)
+    await etcd.close()
+    assert await direct.election(ELECTION).leader()
+    async with direct.election(ELECTION).campaign(timeout=TTL):
+        assert not leading.done()
+    await leading
+
+
+async def test_a_second_close_does_not_cut_a_longer_one_short(etcd, direct):
+    leading = await lead_async("lead", etcd, stubborn)
+    first = asyncio.create_task(etcd.close(timeout=4 * TTL))
+    await asyncio.sleep(PROMPT)
+    await etcd.close()
+    assert first.done()
+    assert await direct.election(ELECTION).leader() is None
+    await leading
+
+
+async def test_canceling_close_ends_its_wait(etcd, direct):
+    leading, began = await lead_async("lead", etcd, stubborn), now()
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(etcd.close(timeout=4 * TTL), 1)
+    assert now() - began < 1 + PROMPT
+    assert await direct.election(ELECTION).leader()
+    await leading

@@ -53,6 +53,9 @@ PROGRAMS = {
     "run": BLOCKING.format(f"{RUN}; etcd.lease(600).open().lost.wait()"),
     "async lead": ASYNC.format(LEAD),
     "async run": ASYNC.format(RUN),
+    "async, two leaders": ASYNC.format(
+        f"asyncio.gather({LEAD}, etcd.election('other').lead(lambda own: own.lost.wait()))"
+    ),
 }
 
 

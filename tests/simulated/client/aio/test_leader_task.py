@@ -61,7 +61,7 @@ async def test_a_function_that_ends_gives_way_to_the_next_candidate(cluster, con
             await until(lambda: other.is_leader, 1 + PROMPT)
             await asyncio.sleep(5)
             assert task.last_error == (repr(error) if error else "")
-            assert len(logged(cluster, "leader_work_failed" if error else "recipe_failing")) == 1
+            assert len(logged(cluster, f"leader_work_{'failed' if error else 'doubtful'}")) == 1
         await until(lambda: task.is_leader, PROMPT)
         assert task.last_error == ""
 
@@ -88,7 +88,9 @@ async def test_a_lost_leadership_cancels_the_function_and_is_no_error(cluster, e
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
-async def test_closing_renews_the_lease_until_a_slow_cleanup_ends(etcd, direct, is_interrupted):
+async def test_closing_renews_the_lease_until_a_slow_cleanup_ends(
+    cluster, etcd, direct, is_interrupted
+):
     async def work(leadership):
         try:
             await forever(leadership)
@@ -105,6 +107,7 @@ async def test_closing_renews_the_lease_until_a_slow_cleanup_ends(etcd, direct, 
     async with direct.election("job").campaign(timeout=3 * TTL + PROMPT):
         assert await direct.get("saved")
     await asyncio.wait([closing])
+    assert bool(logged(cluster, "leader_work_doubtful")) != is_interrupted
 
 
 async def test_an_error_in_the_cleanup_is_reported(etcd):
@@ -132,7 +135,8 @@ async def test_the_function_can_close_its_own_task(etcd, direct):
 async def test_opening_during_an_outage_returns_and_campaigns_later(cluster, connect):
     with outage(cluster):
         task = await connect(timeout=1).election("job").run(forever).open()
-        assert "no endpoint" in await until(lambda: task.last_error, 1)
+        assert task.last_error
+        assert await until(lambda: "no endpoint" in task.last_error, 1)
     await until(lambda: task.is_leader, 10)
     assert task.last_error == ""
 

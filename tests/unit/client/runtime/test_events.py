@@ -88,6 +88,7 @@ EVENTS = [
 ALWAYS_SHOWN = {
     "alarm_blocks",
     "background_error",
+    "leader_work_doubtful",
     "leader_work_failed",
     "settings_doubtful",
     "settings_env_unknown",
