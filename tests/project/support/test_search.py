@@ -4,18 +4,18 @@ import asyncio
 import hashlib
 from contextlib import suppress
 from dataclasses import replace
-from itertools import islice
+from itertools import islice, product
 
 import pytest
 
-from etcd_pinwheel import AsyncClient, AsyncJobQueue, AsyncMirror, AsyncWatch, NotSent
+from etcd_pinwheel import AsyncClient, AsyncJobQueue, AsyncMirror, AsyncWatch, NoSpace, NotSent
 from etcd_pinwheel.client.interceptors import Code
 from tests.support.search import __main__ as command
 from tests.support.search import load, runner
 from tests.support.search.faults import KINDS
 from tests.support.search.plan import (
     FIRST_FEATURE_SEED,
-    FIRST_OVERLOAD_SEED,
+    FIRST_LEADER_SEED,
     App,
     Plan,
     PlannedFault,
@@ -24,7 +24,7 @@ from tests.support.search.plan import (
 )
 from tests.support.search.planted import BUGS
 from tests.support.search.planting import configuring, suitable_plans
-from tests.support.search.properties import check
+from tests.support.search.properties import check, violations_of
 from tests.support.search.proxies import PROXIES
 from tests.support.search.recipes import RECIPES
 from tests.support.search.record import Violation
@@ -73,7 +73,7 @@ def test_client_with_every_recipe_survives_a_leader_kill():
 
 
 def test_seeds_draw_every_kind_of_fault_and_recipe():
-    plans = [draw(FIRST_OVERLOAD_SEED + number) for number in range(200)]
+    plans = [draw(FIRST_LEADER_SEED + number) for number in range(200)]
     assert {plan.proxy for plan in plans} == set(PROXIES)
     assert {fault.kind for plan in plans for fault in plan.faults} == set(KINDS)
     assert {name for plan in plans for app in plan.apps for name in app.recipes} == set(RECIPES)
@@ -93,6 +93,56 @@ def test_repeated_logins_are_detected():
     with BUGS["a_slow_login_counts_as_stuck"].planted():
         record = run(draw(5000116), faults_only=True)
     assert "load.logins" in {each.rule for each in check(record, ["load"])}
+
+
+def full_store_plan(variant="quota", *, is_blocking=False):
+    recipes = "leader_task", "lasting_task", "slow_job"
+    apps = (
+        App("c1", mix="writes", recipes=(*recipes, "waiting_take"), is_blocking=is_blocking),
+        App("c2", recipes=(*recipes, "slow_lead", "waiting_instance")),
+    )
+    return Plan(0, size=1, apps=apps, faults=(PlannedFault("full_store", 2, 10, variant=variant),))
+
+
+@pytest.mark.parametrize(("variant", "is_blocking"), [("quota", False), ("in_flight", True)])
+def test_a_full_store_rejects_writes_and_breaks_no_rule(variant, is_blocking):
+    record = run(full_store_plan(variant, is_blocking=is_blocking))
+    assert [str(each) for each in check(record)] == []
+    assert record.oracle.had_alarm(5, 10)
+    assert any(isinstance(call.error, NoSpace) for call in record.calls)
+    assert all(record.apps[app].runs for app in record.plan.apps)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "task_resigns_before_its_function_ends",
+        "task_ends_after_an_error",
+        "once_gives_up_on_an_alarm",
+    ],
+)
+def test_a_leaders_bug_is_detected(name):
+    plans = (replace(full_store_plan(), seed=seed) for seed in range(10))  # each draws functions
+    with BUGS[name].planted():
+        assert any(violations_of(run(plan), BUGS[name].rule) for plan in plans)
+
+
+@pytest.mark.parametrize("is_blocking", [False, True])
+def test_a_client_that_closes_under_a_function_must_keep_its_lease(is_blocking):
+    app = App("c1", 0.1, is_blocking=is_blocking, closes_early=True, closes_leaders=True)
+    plan = Plan(0, size=1, apps=(app,), faults=(PlannedFault("compact", 20, 1),))
+    assert [str(each) for each in check(run(plan))] == []
+    with BUGS[f"{'blocking_' * is_blocking}close_revokes_under_a_function"].planted():
+        assert violations_of(run(plan), "safety.resignation")
+
+
+def test_a_function_may_overlap_its_successor_after_its_lease_has_expired():
+    apps = tuple(App(f"c{n + 1}", zone=n, recipes=("lasting_task",)) for n in range(2))
+    faults = tuple(PlannedFault("pause_clients", 2 + 12 * n, 10, (n % 2,)) for n in range(3))
+    record = run(Plan(0, size=1, apps=apps, faults=faults))
+    assert check(record) == []
+    pairs = product(*(record.apps[app].runs for app in apps))
+    assert any(one.start < other.end and other.start < one.end for one, other in pairs)
 
 
 @pytest.mark.parametrize(
@@ -118,6 +168,12 @@ def test_earlier_seeds_keep_their_plans(capsys):
     for seed in [*range(0, 100_000, 997), FIRST_FEATURE_SEED - 1]:
         command._print_plan(draw(seed))  # omits the fields that have their default
     assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "8024a78394876ea1"
+
+
+def test_seeds_before_the_leaders_keep_their_plans(capsys):
+    for seed in [*range(FIRST_FEATURE_SEED, FIRST_LEADER_SEED, 49_999), FIRST_LEADER_SEED - 1]:
+        command._print_plan(draw(seed))
+    assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "7d71b90f1a33c6be"
 
 
 def test_about_half_of_the_plans_and_their_applications_are_blocking():

@@ -8,6 +8,7 @@ from tests.support.search.__main__ import main
 from tests.support.search.plan import (
     FIRST_FEATURE_SEED,
     FIRST_INGRESS_SEED,
+    FIRST_LEADER_SEED,
     FIRST_MISLEADING_SEED,
     FIRST_OVERLOAD_SEED,
     App,
@@ -28,15 +29,17 @@ from tests.support.search.runner import run
         FIRST_INGRESS_SEED,
         FIRST_MISLEADING_SEED,
         FIRST_OVERLOAD_SEED,
+        FIRST_LEADER_SEED,
     ],
 )
 def test_search_passes(first):
     assert main([f"--first={first}", "--seeds=30", "--twins=0"]) == 0
 
 
-@pytest.mark.parametrize("seed", range(FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 10))
-def test_plan_without_faults_meets_every_limit(seed):
-    assert check(run(replace(draw(seed), faults=()))) == []
+@pytest.mark.parametrize("number", range(10))
+@pytest.mark.parametrize("first", [FIRST_FEATURE_SEED, FIRST_LEADER_SEED])
+def test_plan_without_faults_meets_every_limit(first, number):
+    assert check(run(replace(draw(first + number), faults=()))) == []
 
 
 def test_the_blocking_client_runs_every_recipe():

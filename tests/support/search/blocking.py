@@ -123,8 +123,8 @@ class _Facade:
         return self._now("__getattribute__", name)
 
     def _bind(self, name, args, kwargs):
-        kwargs = {key: _unwrap(value) for key, value in kwargs.items()}
-        return partial(getattr(self._target, name), *map(_unwrap, args), **kwargs)
+        kwargs = {key: unwrap(value) for key, value in kwargs.items()}
+        return partial(getattr(self._target, name), *map(unwrap, args), **kwargs)
 
     def _now(self, name, /, *args, **kwargs):
         return self._wrap(self._threads.current().call_now(self._bind(name, args, kwargs)))
@@ -163,7 +163,8 @@ class _LazyClient(_Facade):
         return self
 
 
-def _unwrap(value):
+def unwrap(value):
+    """Return the blocking client's own object, for code that already runs on a thread."""
     return value._target if isinstance(value, _Facade) else value
 
 

@@ -10,6 +10,7 @@ from random import Random
 
 from etcd_pinwheel import ClaimLost, ClientClosed, LeaseNotFound, WaitTimedOut
 
+from .functions import RAISES, RETURNS, STAYS, Failure, Function
 from .ledger import RECIPE_KEYS
 from .limits import CLOSE_SECONDS, SLACK_SECONDS
 from .recipes import EXPECTED, TTL_SECONDS
@@ -22,6 +23,10 @@ _NEAR_SECONDS = (1e-5, 0.03)
 _WAIT_SECONDS = 10
 """The wait for an operation after ``close()``. It is longer than every timeout."""
 _OPERATIONS_PER_CLIENT = 5
+_LEADER_TTL_SECONDS = 4
+"""Short enough to expire under the slowest cleanup."""
+_PROMPT_SECONDS = 0.5
+"""A function that stops within this time leaves ``close()`` enough to resign."""
 _CLOSING_ERRORS = (ClientClosed, LeaseNotFound, ClaimLost)
 """An operation may also notice that ``close()`` has revoked its lease."""
 
@@ -38,6 +43,8 @@ class Session:
     """A span for each operation, with its name and its error."""
     held_keys: list = field(default_factory=list)
     """The keys of the leases and locks that were open before ``close()``."""
+    runs: list = field(default_factory=list)
+    """The runs of its leaders' functions."""
     leaks: list = field(default_factory=list)
 
     def hold(self, key):
@@ -79,7 +86,23 @@ async def _cache(etcd, session):
             pass
 
 
+async def _run(etcd, session, work, closed):
+    """Leave the task open until its client has been closed."""
+    async with etcd.election(f"{session.name}/leader").run(work, ttl=_LEADER_TTL_SECONDS):
+        await closed.wait()
+
+
+async def _lead(etcd, session, work, _):
+    await etcd.election(f"{session.name}/leader").lead(work, ttl=_LEADER_TTL_SECONDS)
+
+
+async def _once(etcd, session, work, _):
+    await etcd.once(session.name, work, period="only", ttl=_LEADER_TTL_SECONDS)
+
+
 _OPERATIONS = {_get: 2, _put: 2, _watch: 3, _lease: 2, _lock: 2, _cache: 1}
+_LEADERS = {_run: 3, _lead: 3, _once: 3}
+_LEADER_NAMES = [operation.__name__[1:] for operation in _LEADERS]
 
 
 async def run_sessions(world, app):
@@ -117,12 +140,19 @@ async def _close_while_connecting(world, app):
 
 async def _use_and_close(world, app, client, session, random):
     etcd = world.scope(app, world.view(app, client)).namespace(RECIPE_KEYS)
+    closed = asyncio.Event()
+
+    async def as_leader(operation):
+        function = Function(world, app, etcd, random, (RETURNS, RAISES, STAYS, STAYS))
+        function.runs = session.runs
+        with suppress(Failure):
+            await operation(etcd, session, function.work, closed)
 
     async def perform(operation, delay_seconds):
         await asyncio.sleep(delay_seconds)
         start, failure = world.now, None
         try:
-            await operation(etcd, session)
+            await (as_leader(operation) if operation in _LEADERS else operation(etcd, session))
         except Exception as error:
             failure = error
         finally:
@@ -130,13 +160,15 @@ async def _use_and_close(world, app, client, session, random):
 
     lifetime = _log_uniform(random, *_LIFETIME_SECONDS)
     delays = [0, *(_delay(random, lifetime) for _ in range(_OPERATIONS_PER_CLIENT - 1))]
-    operations = random.choices(list(_OPERATIONS), list(_OPERATIONS.values()), k=len(delays))
+    weights = _OPERATIONS | _LEADERS if app.closes_leaders else _OPERATIONS
+    operations = random.choices(list(weights), list(weights.values()), k=len(delays))
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(each) for each in map(perform, operations, delays)]
         await asyncio.sleep(lifetime)
         session.closing_at = world.now
         await client.close()
         session.closed_at = world.now
+        closed.set()
         await asyncio.wait(tasks, timeout=_WAIT_SECONDS)
         for task in tasks:
             task.cancel()
@@ -155,10 +187,12 @@ def check(record, app):
     for session in record.apps[app].sessions:
         end = max(session.closed_at, *(each.end for each in session.operations))
         is_calm = record.was_calm(app, session.start, session.closed_at)
+        stopped_at = max([session.closed_at, *(run.end for run in session.runs)])
+        stayed_calm = record.was_calm(app, session.start, stopped_at)
         is_paused = record.was_paused(app, session.closing_at, end + SLACK_SECONDS)
         problems = {
             "safety.close": () if is_paused else _delays(session),
-            "safety.close_error": _wrong_outcomes(session, is_calm),
+            "safety.close_error": _wrong_outcomes(session, stayed_calm),
             "safety.close_release": _remaining_keys(record, session) if is_calm else (),
             "safety.leak": () if is_paused else session.leaks,
         }
@@ -171,7 +205,9 @@ def _delays(session):
     if (seconds := session.closed_at - session.closing_at) > CLOSE_SECONDS + SLACK_SECONDS:
         yield f"close() took {seconds:.1f} s"
     for start, end, (name, error) in session.operations:
-        if (seconds := end - max(start, session.closed_at)) > SLACK_SECONDS:
+        # A leader's operation ends with its function, which may outlast close()
+        ends = [run.end for run in session.runs if name in _LEADER_NAMES]
+        if (seconds := end - max(start, session.closed_at, *ends)) > SLACK_SECONDS:
             yield f"{name} outlasted close() by {seconds:.1f} s, and ended with {error!r}"
 
 
@@ -188,7 +224,8 @@ def _wrong_outcomes(session, is_calm):
 
 
 def _remaining_keys(record, session):
-    for key in session.held_keys:
+    stopped = [run.key for run in session.runs if run.end < session.closing_at + _PROMPT_SECONDS]
+    for key in (*session.held_keys, *stopped):
         history = record.ledger.states(session.start, key, RECIPE_KEYS)
         if key in history.at_time(session.closed_at).values:
             yield f"{key} remains"

@@ -14,12 +14,14 @@ from etcd_pinwheel import CallError
 from etcd_pinwheel.server_stub.simulation.capacity import TIME_SLICE_SECONDS
 from etcd_pinwheel.testing import Capacity, LocalMemberError
 
+from .oracle import has_alarm
 from .record import Span
 
 WAIT_SECONDS = 150
 """The timeout of an operator's change, which may have to outlast the other faults."""
 REPEAT_SECONDS = 4
 BUMP_REVISIONS = 1_000_000
+_ALARM_POLL_SECONDS = 0.25
 DIRECTIONS = ("two_way", "resets", "inbound", "outbound")
 
 
@@ -139,6 +141,40 @@ async def overload(world, fault, _):
     await asyncio.sleep(TIME_SLICE_SECONDS * fault.amount)  # the last slow job ends
     world.is_overloaded = False
     world.unblocked_at = world.now
+
+
+@kind(weight=0, variants=("quota", "in_flight"))
+async def full_store(world, fault, _):
+    """Lower the quota below the stores' size, so that the next write raises the NOSPACE alarm.
+
+    With ``in_flight``, the first writes have already passed the check that precedes a proposal, so
+    they are applied although they fail. ``disarm_alarms`` ends the alarm once there is room again.
+    """
+    limits, world.is_full = {}, True
+    async for _ in _repeatedly(world, fault):  # a restart resets a member's quota
+        for server in filter(
+            None, (each._serving for each in world.cluster if not each._is_standalone)
+        ):
+            quota = server.applier.quota
+            limits.setdefault(quota, quota.limit_bytes)
+            quota.limit_bytes, quota._unchecked_bytes = 1, 0
+            if fault.variant == "in_flight":
+                server.proposals.check_room = lambda _: asyncio.sleep(0)
+    for quota, limit_bytes in limits.items():
+        quota.limit_bytes = limit_bytes
+    world.is_full = False
+    while any(map(has_alarm, world.cluster)):  # noqa: ASYNC110
+        await asyncio.sleep(_ALARM_POLL_SECONDS)
+
+
+async def disarm_alarms(world):
+    """Act as the operator until canceled. A restore or a late proposal can bring an alarm back."""
+    while True:
+        if not world.is_full and any(map(has_alarm, world.cluster)):
+            with suppress(CallError):
+                async with world.administrator() as etcd:
+                    await etcd.maintenance.disarm()
+        await asyncio.sleep(_ALARM_POLL_SECONDS)
 
 
 async def _stop(world, member):

@@ -57,6 +57,8 @@ class Ledger:
         self.epochs = [Epoch(-inf)]
         self.escaped_keys = []
         """The keys that were written outside of the namespace."""
+        self.expiries = {}
+        """When a leader first found each lease expired. Any other lease ends by a revocation."""
         self._states = {}
 
     def begin_epoch(self, now, bump):

@@ -25,6 +25,8 @@ STOP_SECONDS = 2.0
 """The longest graceful stop of a member in a cluster without other faults."""
 CLOSE_SECONDS = 2.0
 """The documented limit of ``close()``."""
+LEADER_BACKOFF_SECONDS = 30.0
+"""The longest backoff of a leader task, which may therefore need this much more to recover."""
 SLACK_SECONDS = 0.5
 """The allowance on a documented time limit, in which a thread may be preempted many times."""
 MAX_VIOLATION_RATE = 0.005

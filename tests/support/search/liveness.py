@@ -5,6 +5,7 @@ A rolling restart or leader transfer may fail only writes in flight. The exempti
 - A write with ``retry="safe"`` may be lost on a silent member until the detection time after the
   client's first failed call there.
 - ``WrongCluster`` is not a failure while the client cannot reach a majority of its cluster.
+- ``NoSpace`` is not a failure of a put while the store is full. Its members remain usable.
 - No member is usable while the password is stale or an interceptor raises, and for 2 s of backoff
   afterward. The same holds while a proxy has no routes.
 - A gRPC balancer may send every try to an unusable member, but the client must have made enough.
@@ -13,7 +14,8 @@ A rolling restart or leader transfer may fail only writes in flight. The exempti
 
 from math import inf
 
-from etcd_pinwheel import AnswerLost, WrongCluster
+from etcd_pinwheel import AnswerLost, NoSpace, WrongCluster
+from tests.support.consistency.model import Put, Txn
 
 from .ledger import LARGE, SMALL
 from .limits import (
@@ -50,9 +52,17 @@ def has_failed(record, call):
     if isinstance(call.error, WrongCluster):
         periods = record.oracle.periods(call.app, call.start - DETECTION_SECONDS, call.end)
         return all(period.reaches_majority for period in periods)
+    if found_no_space(record, call):
+        return False
     return not (
         call.error is None or isinstance(call.error, AnswerLost) or is_oversized(call.error)
     )
+
+
+def found_no_space(record, call):
+    """Return whether a full store rejected a call that needs space."""
+    is_rejected = isinstance(call.error, NoSpace) and isinstance(call.request, Put | Txn)
+    return is_rejected and record.was_full(call.start, call.end)
 
 
 def _check_calls(record, app):

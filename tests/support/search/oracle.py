@@ -70,6 +70,7 @@ class Oracle:
         self._periods = {app: [] for app in plan.apps}
         self._queued_bytes = _SMALL_BYTES + 2 * sum(app.large_bytes for app in plan.apps)
         self._revisions = deque([0], maxlen=round(MAX_LAG_SECONDS / SAMPLE_SECONDS))
+        self._alarm_times = []
         self.stray_ids = set()
         self.compacted_revision = 0
 
@@ -86,9 +87,16 @@ class Oracle:
                 return period
         return None
 
+    def had_alarm(self, start, end):
+        """Return whether any member had an alarm in an interval. A lagging one keeps it longer."""
+        index = bisect_left(self._alarm_times, start - SAMPLE_SECONDS)
+        return index < bisect_right(self._alarm_times, end + SAMPLE_SECONDS)
+
     async def observe(self, world):
         """Sample the situation until canceled."""
         while True:
+            if any(map(has_alarm, world.cluster)):
+                self._alarm_times.append(world.now)
             for app, situation in self._sample(world):
                 periods, start = self._periods[app], world.now
                 if periods and periods[-1][2:] == situation:
@@ -157,6 +165,10 @@ class Oracle:
         if there.cuts or back.cuts or other.is_paused:
             return inf
         return 2 * there.delay_seconds + self._queued_bytes / (there.bytes_per_second or inf)
+
+
+def has_alarm(member):
+    return bool(member._serving and member._serving.applier.alarms.active)
 
 
 def _voters(leader):

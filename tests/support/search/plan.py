@@ -26,13 +26,25 @@ FIRST_MISLEADING_SEED = 4_000_000
 """Likewise, earlier seeds draw none of the ingredients of ``_add_misleading_faults``."""
 FIRST_OVERLOAD_SEED = 5_000_000
 """Likewise, earlier seeds draw no overload."""
+FIRST_LEADER_SEED = 6_000_000
+"""Likewise, earlier seeds draw none of the ingredients of ``_add_leaders``."""
 INGRESS_SHARE = 0.4
 RARE_SYNC_SECONDS = 600.0
 """A sync interval that outlasts the run."""
 _MEMBERSHIP_FAULTS = ("add_member", "remove_member", "wipe", "restore")
 FEATURE_SHARE = 0.17
 """The share of those plans that has a given workload of the features package."""
+_LEADER_FEATURES = (
+    "leader_task",
+    "slow_lead",
+    "lasting_task",
+    "slow_job",
+    "waiting_take",
+    "waiting_instance",
+)
+"""The workloads that only ``_add_leaders`` draws."""
 _COMPANIONS = {
+    "slow_lead": "leader_task",
     "lead": "election",
     "observer": "election",
     "instance": "service_watcher",
@@ -70,6 +82,8 @@ class App:
     """Whether the application uses ``Client`` instead of ``AsyncClient``."""
     closes_early: bool = False
     """Whether the application runs the sessions of closing.py instead of calls and recipes."""
+    closes_leaders: bool = False
+    """Whether those sessions also run functions under ``run``, ``lead`` and ``once``."""
     batch_reads: bool = False
     """The client's setting. Each get then comes with concurrent gets of the other keys."""
     has_strict_reads: bool = False
@@ -192,7 +206,8 @@ def draw(seed):
     plan = _add_ingress(plan) if seed >= FIRST_INGRESS_SEED else plan
     plan = _add_features(plan) if seed >= FIRST_FEATURE_SEED else plan
     plan = _add_misleading_faults(plan) if seed >= FIRST_MISLEADING_SEED else plan
-    return _add_overload(plan) if seed >= FIRST_OVERLOAD_SEED else plan
+    plan = _add_overload(plan) if seed >= FIRST_OVERLOAD_SEED else plan
+    return _add_leaders(plan) if seed >= FIRST_LEADER_SEED else plan
 
 
 def blocking_seeds(first=FIRST_FEATURE_SEED):
@@ -260,12 +275,8 @@ def _add_features(plan):
         large_bytes=0,
         recipes=(),
     )
-    lasting = [index for index, app in enumerate(apps) if not app.is_new]
-    for name, count in FEATURES.items():
-        if dice.chance(_COMPANIONS.get(name, name), FEATURE_SHARE):
-            for index in dice.random(name).sample(lasting, min(count, len(lasting))):
-                apps[index] = replace(apps[index], recipes=(*apps[index].recipes, name))
-    apps.append(closer)
+    names = [name for name in FEATURES if name not in _LEADER_FEATURES]
+    apps = [*_with_workloads(apps, dice, names, FEATURE_SHARE), closer]
     if dice.chance("blocking", 0.5):
         chosen = [a for a in apps if dice.chance(a.name, 0.75 if a is closer else 0.45)] or [closer]
         apps = [replace(app, is_blocking=app in chosen) for app in apps]
@@ -273,6 +284,26 @@ def _add_features(plan):
     if fault := _draw_targeted_fault(Dice(plan.seed, "features", "fault"), plan.size):
         faults[dice.random("replaced").randrange(len(faults))] = fault
     return replace(plan, apps=tuple(apps), faults=_in_order(faults))
+
+
+def _with_workloads(apps, dice, names, share):
+    """Give each workload, with a probability of ``share``, to some long-lived applications."""
+    apps = list(apps)
+    lasting = [index for index, app in enumerate(apps) if not (app.is_new or app.closes_early)]
+    for name in names:
+        if dice.chance(_COMPANIONS.get(name, name), share):
+            for index in dice.random(name).sample(lasting, min(FEATURES[name], len(lasting))):
+                apps[index] = replace(apps[index], recipes=(*apps[index].recipes, name))
+    return apps
+
+
+def _add_leaders(plan):
+    """Add leaders whose functions take time, and a full store, which they have to wait out."""
+    dice = Dice(plan.seed, "leaders")
+    is_full = dice.chance("full store", 0.4)
+    *apps, closer = _with_workloads(plan.apps, dice, _LEADER_FEATURES, 0.6 if is_full else 0.4)
+    plan = replace(plan, apps=(*apps, replace(closer, closes_leaders=dice.chance("closer", 0.6))))
+    return _with_fault(plan, dice, "full_store") if is_full else plan
 
 
 def _add_misleading_faults(plan):

@@ -18,6 +18,7 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.client.interceptors import Code
 
+from . import planted_leaders
 from .features.discovery import CANARY_LABELS
 from .ledger import KEYS
 from .planting import (
@@ -499,4 +500,5 @@ BUGS = {
             lambda slow, member, seconds: slow(member, seconds or 0.3),
         ),
     ),
+    **planted_leaders.BUGS,
 }

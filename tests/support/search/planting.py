@@ -11,6 +11,7 @@ from etcd_pinwheel.client.runtime import reentrancy
 
 from .plan import (
     FIRST_FEATURE_SEED,
+    FIRST_LEADER_SEED,
     FIRST_MISLEADING_SEED,
     FIRST_OVERLOAD_SEED,
     draw,
@@ -22,7 +23,8 @@ from .world import SearchCluster
 SEEDS = range(FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 200)
 MISLEADING_SEEDS = range(FIRST_MISLEADING_SEED, FIRST_MISLEADING_SEED + 200)
 OVERLOAD_SEEDS = range(FIRST_OVERLOAD_SEED, FIRST_OVERLOAD_SEED + 200)
-_PATCH_MODULES = {f"{__package__}.{name}" for name in ("planting", "planted")}
+LEADER_SEEDS = range(FIRST_LEADER_SEED, FIRST_LEADER_SEED + 200)
+_PATCH_MODULES = {f"{__package__}.{name}" for name in ("planting", "planted", "planted_leaders")}
 _draw = cache(draw)
 
 
@@ -78,6 +80,11 @@ def wrapping(name, wrapper):
         return mock.patch(path, lambda *args, **kwargs: wrapper(original, *args, **kwargs))
 
     return patch
+
+
+def replacing(name, value):
+    """Replace an attribute, such as a property."""
+    return lambda: mock.patch(f"etcd_pinwheel.{name}", value)
 
 
 def returning(name, value=None):

@@ -123,6 +123,10 @@ class AppRecord:
     jobs_done: list = field(default_factory=list)
     notes: dict = field(default_factory=lambda: defaultdict(list))
     """The notes of each workload in the features package."""
+    runs: list = field(default_factory=list)
+    """The runs of the functions of functions.py."""
+    alarm_errors: list = field(default_factory=list)
+    """The time and name of each recipe that raised NoSpace instead of waiting."""
     sessions: list = field(default_factory=list)
     """The clients that were closed at random moments."""
     unsynced: list = field(default_factory=list)
@@ -183,11 +187,18 @@ class Record:
         faults = self.faults_during(start, end)
         return any(fault.kind == "pause_clients" and app.zone in fault.targets for fault in faults)
 
-    def was_calm(self, app, start, end):
+    def was_full(self, start, end):
+        """Return whether a member was at its quota or had the NOSPACE alarm in an interval."""
+        is_planned = any(fault.kind == "full_store" for fault in self.faults_during(start, end))
+        return is_planned or self.oracle.had_alarm(start, end)
+
+    def was_calm(self, app, start, end, *, apart_from_alarms=False):
         """Return whether an interval and the detection time before it were free of faults."""
         start -= DETECTION_SECONDS
         is_healthy = all(period.is_healthy for period in self.oracle.periods(app, start, end))
-        return is_healthy and end < self.finished_at and not self.faults_during(start, end)
+        has_fault = any(fault.kind != "full_store" for fault in self.faults_during(start, end))
+        has_fault |= not apart_from_alarms and self.was_full(start, end)
+        return is_healthy and end < self.finished_at and not has_fault
 
     def is_from_stray(self, call):
         return call.header is not None and call.header.cluster_id in self.oracle.stray_ids

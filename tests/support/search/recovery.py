@@ -4,13 +4,14 @@ Under ``health_aware``, calls recover after the detection time. After the recove
 clients use every endpoint and write to the leader, and a watch leaves a newly silent member within
 its limit. That failover is not timed behind a load balancer. If one more member is then killed,
 a client can read whenever a new one can. A watch gets an event that is slow to prepare.
+Every open leader task gets a turn within its longest backoff.
 
 A violation is permanent if it still holds at the end of the run. Mere slowness is not.
 """
 
 from functools import partial
 
-from .features import FEATURES
+from .features import FEATURES, leaders
 from .ledger import SMALL
 from .limits import (
     DETECTION_SECONDS,
@@ -33,6 +34,7 @@ def check(record):
     for app in record.plan.apps:
         yield from _check_calls(record, app)
         yield from _check_recipes(record, app, last_revision)
+        yield from leaders.check_recovery(record, app)
         if record.plan.policy == "health_aware" and not app.is_new:
             yield from _check_routing(record, app)
 

@@ -11,7 +11,7 @@ from itertools import product
 from etcd_pinwheel import AnswerLost
 
 from .limits import MIN_REGRET_CALLS, MIN_REGRET_SHARE, REGRET_SEEDS
-from .liveness import has_failed
+from .liveness import found_no_space, has_failed
 from .proxies import is_oversized
 from .record import Violation
 from .runner import run
@@ -48,6 +48,7 @@ def _kinds(record, call):
 
 def _was_served(record, call):
     has_response = call.header or isinstance(call.error, AnswerLost) or is_oversized(call.error)
+    has_response = has_response or found_no_space(record, call)
     return has_response and not record.is_from_stray(call)
 
 

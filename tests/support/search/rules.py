@@ -9,6 +9,7 @@ RULES = {
     "safety.not_applied": "A write that raises NotSent or Refused is never applied.",
     "safety.once": "Only at_least_once applies a write twice.",
     "safety.timeout": "A timeout limits the whole call.",
+    "safety.no_space": "A plain write to a full store raises NoSpace at once.",
     "safety.crash": "The client raises only its documented errors.",
     # client/watches.md
     "safety.watch": "A watch delivers every change, once and in order.",
@@ -37,6 +38,7 @@ RULES = {
     # recipes/index.md
     "safety.namespace": "A namespace confines every key, except for markers.",
     "recovery.recipe": "Recipes work again after any outage.",
+    "safety.alarm": "lead(), once(), run(), a waiting take() and register() wait out an alarm.",
     # recipes/counters.md
     "safety.counter": "Each add(), which is an atomic update, is applied exactly once.",
     "safety.transaction": "transact() commits its writes atomically and exactly once.",
@@ -53,6 +55,10 @@ RULES = {
     "safety.job_delay": "A delayed job is not taken early.",
     "safety.job_dedup": "A dedup_key admits one unfinished job.",
     "safety.scheduled_job": "once() returns when the period is done, and does not repeat it.",
+    "safety.finished_job": "once() keeps its turn until a finished job is recorded.",
+    "safety.leader_overlap": "Two leaders' functions overlap only after a lease has expired.",
+    "safety.resignation": "A leader keeps its lease until its function has ended.",
+    "recovery.leader_task": "An open leader task leads again, whatever has failed.",
     # recipes/mirror.md
     "safety.cache": "A watch cache converges to the store.",
     "safety.cache_sync": "After sync(), a snapshot is one revision with every earlier write.",

@@ -8,6 +8,7 @@ from unittest import mock
 
 from etcd_pinwheel import CallError, InsecurePasswordWarning, WaitTimedOut, environment
 from etcd_pinwheel.client.interceptors.attempts import CallState
+from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
 from etcd_pinwheel.testing import simulate
 from tests.support.client.slow_responses import SLOW_VALUE, slow_responses
@@ -16,7 +17,7 @@ from tests.support.preemption import preempting_at_functions
 
 from . import load
 from .etcd_behavior import awaiting_token_indexes, dropping_proposals
-from .faults import inject
+from .faults import disarm_alarms, inject
 from .features.reads import streaming_small_scans
 from .ledger import KEYS, LARGE, RECIPE_KEYS, SMALL
 from .limits import (
@@ -50,6 +51,7 @@ def run(plan, *, faults_only=False, original=None):
         world = SearchCluster(cluster, record)
         with cleanup.enter_context(ExitStack()) as patches:  # a hung scenario never unwinds
             patches.enter_context(_recording_commits(world))
+            patches.enter_context(_recording_expiries(world))
             patches.enter_context(_recording_addresses(world))
             patches.enter_context(load.recording(world))
             await _run_phases(world, faults_only)
@@ -97,6 +99,18 @@ def _recording_commits(world):
     return mock.patch.object(WatchableStore, "_publish", record_and_publish)
 
 
+def _recording_expiries(world):
+    """Tap the lessors, because an expiry and a revocation delete a key in the same way."""
+    find = Lessor.expired
+
+    def find_and_record(lessor, *args):
+        for lease_id in (expired := find(lessor, *args)):
+            world.record.ledger.expiries.setdefault(lease_id, world.now)
+        return expired
+
+    return mock.patch.object(Lessor, "expired", find_and_record)
+
+
 def _recording_addresses(world):
     """Make an error name the member behind a DNS name, so that it is judged like an endpoint."""
     build = CallState.error
@@ -120,6 +134,7 @@ async def _run_phases(world, faults_only):
     async with asyncio.TaskGroup() as group:
         oracle = group.create_task(record.oracle.observe(world))
         apps = [world.hosts[a.name].call(group.create_task, run_app(world, a)) for a in plan.apps]
+        operator = plan.has_fault("full_store") and group.create_task(disarm_alarms(world))
         last_start = asyncio.sleep(max((app.start_seconds for app in plan.apps), default=0))
         await asyncio.gather(last_start, *(inject(world, fault) for fault in plan.faults))
         await asyncio.gather(*map(world.ensure_serving, world.members))
@@ -137,6 +152,8 @@ async def _run_phases(world, faults_only):
             await _drill(world)
             if plan.last_victim is not None:
                 await _kill_one_more(world, world.members[plan.last_victim % plan.size])
+        if operator:
+            operator.cancel()
         world.closing.set()
         await asyncio.gather(*apps)
     await world.settle(plan.apps)
@@ -148,6 +165,8 @@ async def _recover(world):
     record = world.record
     record.finished_at = world.now + RECOVERY_SECONDS + OBSERVATION_SECONDS
     await asyncio.sleep(record.finished_at - world.now + HEALTHY_CALL_SECONDS)
+    while world.unfinished_workloads:  # noqa: ASYNC110
+        await asyncio.sleep(HEALTHY_CALL_SECONDS)
     for app, client in world.clients.items():
         views = _member_views(world, client).items()
         ejected = [host.name for host, view in views if not (view and view.status.eligible)]

@@ -14,7 +14,7 @@ from collections import Counter
 from itertools import combinations
 from math import inf
 
-from etcd_pinwheel import Compacted, HistoryLost, NotEtcd, NotSent, Refused
+from etcd_pinwheel import Compacted, HistoryLost, NoSpace, NotEtcd, NotSent, Refused
 from tests.support.consistency import history as checker
 from tests.support.consistency.history import Operation, WatchedRevision
 from tests.support.consistency.model import Delete, Put, Read, Txn
@@ -22,7 +22,7 @@ from tests.support.consistency.watching import check_watch
 
 from . import closing, features
 from .ledger import LARGE, SMALL
-from .limits import DETECTION_SECONDS, SLACK_SECONDS
+from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, RECOVERY_SECONDS, SLACK_SECONDS
 from .recipes import TTL_SECONDS
 from .record import Violation
 
@@ -85,6 +85,11 @@ def _check_timeouts(record, app):
         is_late = call.end - call.start > app.timeout_seconds + SLACK_SECONDS
         if is_late and not record.was_paused(app, call.start, call.end):
             yield Violation("safety.timeout", app, call.start, str(call))
+        is_slow = isinstance(call.error, NoSpace) and call.end - call.start > HEALTHY_CALL_SECONDS
+        # The historical policies may still be backing off from an earlier fault
+        start = call.start - (0 if record.plan.policy == "health_aware" else RECOVERY_SECONDS)
+        if is_slow and record.was_calm(app, start, call.end, apart_from_alarms=True):
+            yield Violation("safety.no_space", app, call.start, str(call))
 
 
 def _check_monotonic_reads(record, app):

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import defaultdict
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, contextmanager, suppress
 from itertools import combinations, count
 from math import inf
 
@@ -69,7 +69,8 @@ class SearchCluster:
         self.password = PASSWORD
         self.is_password_stale = self.is_breaker_open = False
         self.proxy_faults = 0
-        self.is_overloaded = False
+        self.is_overloaded = self.is_full = False
+        self.unfinished_workloads = 0
         self.unblocked_at = -inf
         self._request_ids = count()
         self._threads = TaskThreads(cluster)
@@ -106,6 +107,15 @@ class SearchCluster:
         is_rejected = self.is_password_stale or self.is_breaker_open or self.proxy_faults > 0
         return is_rejected or is_backing_off or self.is_overloaded
 
+    @contextmanager
+    def delaying_the_end(self):
+        """Prolong the recovery phase for a workload that has its own, later deadline."""
+        self.unfinished_workloads += 1
+        try:
+            yield
+        finally:
+            self.unfinished_workloads -= 1
+
     def by_role(self, ranks):
         """Return members by rank, where the leader comes first."""
         leader = self.cluster.leader()
@@ -135,15 +145,16 @@ class SearchCluster:
                 await etcd.auth.grant_permission("tenant", self.plan.namespace, prefix=True)
                 await etcd.auth.add_user("tenant", PASSWORD)
                 await etcd.auth.grant_role("tenant", "tenant")
-            if self.plan.has_fault("rotate_password"):
+            if self.plan.has_fault("rotate_password") or self.plan.has_fault("full_store"):
                 await etcd.auth.add_user("administrator", PASSWORD)
                 await etcd.auth.grant_role("administrator", "root")
             await etcd.auth.enable()
 
     def administrator(self):
-        """Return a client that may manage users, and whose password never changes."""
+        """Return a client that may manage users and alarms, and whose password never changes."""
         endpoints = [member.endpoint for member in self.members if not member._is_standalone]
-        return self._plain_client(endpoints, username="administrator", password=PASSWORD)
+        login = {"username": "administrator", "password": PASSWORD} if self.plan.user else {}
+        return self._plain_client(endpoints, **login)
 
     @asynccontextmanager
     async def operator(self):

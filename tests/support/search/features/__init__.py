@@ -4,10 +4,19 @@ A workload runs in rounds and takes notes, which its check compares with the led
 round that spans a restore is not checked.
 
 Workloads also run on the blocking client. They therefore use only the public API and plain
-callbacks, and allow for time to pass between a call's return and its note.
+callbacks or those of functions.py, and allow for time to pass between a call's return and its note.
 """
 
-from . import claims, coordination, discovery, reads
+from . import alarms, claims, coordination, discovery, leaders, reads
 from .rounds import CHECKS, FEATURES
 
-__all__ = ["CHECKS", "FEATURES", "claims", "coordination", "discovery", "reads"]
+__all__ = [
+    "CHECKS",
+    "FEATURES",
+    "alarms",
+    "claims",
+    "coordination",
+    "discovery",
+    "leaders",
+    "reads",
+]

@@ -1,11 +1,11 @@
 """The registration of workloads and checks, and the notes that connect them."""
 
 import asyncio
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from itertools import count
 from random import Random
 
-from etcd_pinwheel import WaitTimedOut
+from etcd_pinwheel import NoSpace, WaitTimedOut
 
 from ..ledger import RECIPE_KEYS
 from ..recipes import EXPECTED, RECIPES
@@ -35,6 +35,15 @@ class Round:
     def note(self, subject=None, end=None):
         end = self.world.now if end is None else end
         self._notes.append(Note(self.app, self.start, end, subject))
+
+    @contextmanager
+    def waiting_out_alarms(self, name):
+        """Surround a recipe that must not raise NoSpace."""
+        try:
+            yield
+        except NoSpace:
+            self.world.record.apps[self.app].alarm_errors.append((self.world.now, name))
+            raise
 
 
 def feature(apps=2, pause_seconds=3.0):
