@@ -12,7 +12,7 @@ from .planting import (
     LEADER_SEEDS,
     Bug,
     all_of,
-    replacing,
+    returning,
     suffers,
     uses,
     with_limit,
@@ -87,12 +87,12 @@ BUGS = {
     "close_revokes_under_a_function": _Bug(
         "safety.resignation",
         closes_leaders,
-        replacing("client.aio.term.AsyncTerm.lease_in_use", None),
+        returning("client.aio.term.AsyncTerm.keep_lease"),
     ),
     "blocking_close_revokes_under_a_function": _Bug(
         "safety.resignation",
         closes_leaders,
-        replacing("client.sync.term.Term.lease_in_use", None),
+        returning("client.sync.term.Term.keep_lease"),
         is_blocking=True,
     ),
     "task_ends_after_an_error": _Bug(

@@ -82,11 +82,6 @@ def wrapping(name, wrapper):
     return patch
 
 
-def replacing(name, value):
-    """Replace an attribute, such as a property."""
-    return lambda: mock.patch(f"etcd_pinwheel.{name}", value)
-
-
 def returning(name, value=None):
     return wrapping(name, lambda *_, **__: value)
 
