@@ -38,6 +38,7 @@ T = TypeVar("T")
 
 def sleep(seconds: float) -> None:
     """Sleep interruptibly."""
+    reentrancy.flush_deferred_logs()  # a call may keep failing and sleeping for hours
     _acquire(locked(), seconds)
 
 
