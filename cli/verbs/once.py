@@ -7,7 +7,7 @@ from typing import cast
 
 import click
 
-from ...client.error_handler.retry_modes import is_temporary
+from ...client.error_handler.retry_modes import is_outage, is_temporary
 from ...client.errors import EtcdError
 from ...client.keys import bytes_of
 from ...client.recipes.lock_queue import prefix_of
@@ -63,8 +63,8 @@ def once(
     code. The others wait until it succeeds, then exit with 0. If the command fails or its machine
     dies, the next machine runs it, so make it idempotent.
 
-    Signals, a failure and a lost lock stop all of the command's processes, as they do for the
-    lock command. A run whose child processes were stopped does not count as a success.
+    Signals and a lost lock stop all of the command's processes, as they do for the lock
+    command. A run whose child processes were stopped does not count as a success.
 
     \b
     Example, in the crontab of each machine:
@@ -105,6 +105,7 @@ def _warn_if_unavailable(session: Session, name: str) -> None:
     try:
         session.etcd.count(prefix_of(bytes_of(name), ".once"), prefix=True)
     except EtcdError as error:
-        if not is_temporary(error):
+        if not is_outage(error):
             raise
-        stderr.notice(f"{error_message(error)}. Waiting for etcd...")
+        if is_temporary(error):  # once() itself reports an alarm
+            stderr.notice(f"{error_message(error)}. Waiting for etcd...")

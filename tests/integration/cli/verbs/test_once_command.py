@@ -9,6 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from etcd_pinwheel import Client
+from etcd_pinwheel.protos.etcdserverpb import AlarmRequest
+from etcd_pinwheel.protos.rpcs import MAINTENANCE_ALARM
 from tests.support.waiting import eventually
 
 TIMEOUT_SECONDS = 30.0
@@ -57,6 +59,26 @@ def test_once_waits_for_etcd(pinwheel, etcd_member):
         etcd_member.start()
         assert waiting.communicate(timeout=TIMEOUT_SECONDS) == ("sent\n", "")
         assert waiting.returncode == 0
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("alarm", ["NOSPACE", "CORRUPT"])
+def test_once_names_an_alarm_and_waits_for_its_end(etcd_member, alarm):
+    with Client(etcd_member.endpoint) as etcd:
+        etcd.call(MAINTENANCE_ALARM, AlarmRequest(action="ACTIVATE", memberID=1, alarm=alarm))
+        with subprocess.Popen(
+            [sys.executable, "-m", "etcd_pinwheel.cli", "once", "report", "echo", "sent"],
+            env={**os.environ, "ETCDCTL_ENDPOINTS": etcd_member.endpoint},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        ) as waiting:
+            try:
+                assert f"{alarm} alarm" in waiting.stderr.readline()
+                etcd.maintenance.disarm()
+                assert waiting.communicate(timeout=TIMEOUT_SECONDS) == ("sent\n", "")
+            finally:
+                waiting.kill()
 
 
 def test_the_command_runs_once_per_period(pinwheel):
