@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Final, Protocol, TypeVar
 
 from ..error_handler.retry_modes import retries_in_background
+from ..errors import ClientClosed
 from ..runtime import events
 from ..runtime.background import Work
 from ..runtime.waiting import Event, running, shielded, sleep
-from ..streams.release import RELEASE_SECONDS, Backlog, retry_delay
+from ..streams.release import RELEASE_SECONDS, RETRY_SECONDS, Backlog, retry_delay
 
 MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""
@@ -80,15 +81,27 @@ class ReleaseAll:
                 events.unexpected_error(error)
 
 
-def drain(backlog: Backlog[Work], is_closed: Callable[[], object]) -> None:
-    """Run the pending releases. One that fails goes to the back, so that it blocks no other."""
+def drain(
+    backlog: Backlog[Work], is_closed: Callable[[], object], blocked: Backlog[Work] | None = None
+) -> None:
+    """Run the pending releases. One that fails goes to the back, so that it blocks no other.
+
+    One that an alarm rejects moves to ``blocked``, because a full store still accepts most others.
+    """
     for release in backlog.tasks():
         try:
             release()
         except Exception as error:
-            if retries_in_background(error) and not is_closed():
-                sleep(retry_delay(error))
-                backlog.add(release)
+            if not retries_in_background(error) or is_closed():
+                continue
+            if blocked is not None and isinstance(error, events.ALARM_ERRORS):
+                with suppress(ClientClosed, RuntimeError):  # no thread can start
+                    blocked.add(release)
+                    continue
+            for _ in range(round(retry_delay(error) / RETRY_SECONDS)):
+                if not is_closed():  # closing waits for this worker
+                    sleep(RETRY_SECONDS)
+            backlog.add(release)
 
 
 @contextmanager

@@ -42,6 +42,9 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         begin = partial(self.in_background, self._drain_backlog)
         self.backlog: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
         """Releases that timed out and are retried in the background."""
+        begin = partial(self.in_background, self._drain_blocked)
+        self._blocked: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
+        """Releases that wait for the end of an alarm."""
         self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
 
     @classmethod
@@ -111,7 +114,10 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         return super().close(error)
 
     async def _drain_backlog(self) -> None:
-        await drain(self.backlog, lambda: self.caller.channel.closed)
+        await drain(self.backlog, lambda: self.caller.channel.closed, self._blocked)
+
+    async def _drain_blocked(self) -> None:
+        await drain(self._blocked, lambda: self.caller.channel.closed)
 
     async def share(self, work: Work, workers: int, seconds_left: Callable[[], float]) -> None:
         """Run the same work in several tasks. The work enforces its own deadline."""

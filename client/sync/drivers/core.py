@@ -58,6 +58,9 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         begin = partial(self.in_background, self._drain_backlog)
         self.backlog: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
         """Releases that timed out and are retried in the background."""
+        begin = partial(self.in_background, self._drain_blocked)
+        self._blocked: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
+        """Releases that wait for the end of an alarm."""
         self._timers = Timers()
         self._reentrant_cores: dict[int, SyncCore] = {}
         if not runtime.environment.is_simulated:
@@ -187,7 +190,10 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         return stop_all(self._running, seconds)
 
     def _drain_backlog(self) -> None:
-        drain(self.backlog, lambda: self.caller.channel.closed)
+        drain(self.backlog, lambda: self.caller.channel.closed, self._blocked)
+
+    def _drain_blocked(self) -> None:
+        drain(self._blocked, lambda: self.caller.channel.closed)
 
     def share(self, work: Work, workers: int, seconds_left: Callable[[], float]) -> None:
         """Run the same work on several threads, and wait for them until the deadline.
