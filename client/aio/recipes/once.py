@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final, TypeVar
@@ -12,6 +13,7 @@ from ...error_handler.retry_modes import waits_out
 from ...errors import EtcdError
 from ...recipes.periods import Task
 from ...runtime.async_waiting import call, sleep
+from ...runtime.events import ALARM_ERRORS
 from ..drivers.core import AsyncCore
 from ..election import AsyncElection
 from ..kv import AsyncKV
@@ -25,6 +27,9 @@ FIRST_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 1.0
 """Shorter than the backoff of election candidates. After an outage, completion must be recorded
 before another machine starts the work again."""
+RECORD_SECONDS: Final = 3 * MAX_BACKOFF_SECONDS
+"""The head start that a new leader gives that record after an alarm. After an outage, the former
+leader's lease has the same effect, but during an alarm it expires."""
 
 
 async def once(
@@ -37,9 +42,13 @@ async def once(
     """Become leader and run the work unless it is done. Return whether this call completed it."""
     kv, election = AsyncKV(core), AsyncElection(core, task.election)
     what = f"election {election._full_name}"
+    campaign = partial(election._campaign_with_retries, own_name, ttl)
     while True:
         async with AsyncTerm(core) as term:
-            await term.begin(partial(election._campaign_with_retries, own_name, ttl))
+            errors: deque[EtcdError] = deque(maxlen=1)
+            await term.begin(partial(campaign, on_retry=errors.append))
+            if errors and isinstance(errors[0], ALARM_ERRORS):
+                await term.leadership.lost.wait(RECORD_SECONDS)
             if await _retry_in_outage(what, partial(kv.count, task.done)):
                 return False
             if await _finish(work, term):

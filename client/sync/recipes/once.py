@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 from typing import Final, TypeVar
@@ -12,6 +13,7 @@ from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
 from ...errors import EtcdError
 from ...recipes.periods import Task
+from ...runtime.events import ALARM_ERRORS
 from ...runtime.waiting import call, sleep
 from ..drivers.core import SyncCore
 from ..election import Election
@@ -26,6 +28,9 @@ FIRST_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 1.0
 """Shorter than the backoff of election candidates. After an outage, completion must be recorded
 before another machine starts the work again."""
+RECORD_SECONDS: Final = 3 * MAX_BACKOFF_SECONDS
+"""The head start that a new leader gives that record after an alarm. After an outage, the former
+leader's lease has the same effect, but during an alarm it expires."""
 
 
 def once(
@@ -38,9 +43,13 @@ def once(
     """Become leader and run the work unless it is done. Return whether this call completed it."""
     kv, election = KV(core), Election(core, task.election)
     what = f"election {election._full_name}"
+    campaign = partial(election._campaign_with_retries, own_name, ttl)
     while True:
         with Term(core) as term:
-            term.begin(partial(election._campaign_with_retries, own_name, ttl))
+            errors: deque[EtcdError] = deque(maxlen=1)
+            term.begin(partial(campaign, on_retry=errors.append))
+            if errors and isinstance(errors[0], ALARM_ERRORS):
+                term.leadership.lost.wait(RECORD_SECONDS)
             if _retry_in_outage(what, partial(kv.count, task.done)):
                 return False
             if _finish(work, term):

@@ -1,14 +1,22 @@
 """Recipes wait out an alarm wherever they wait out an outage."""
 
 import asyncio
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
 from etcd_pinwheel import Corrupt, NoSpace
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
-from tests.support.faults.simulated import PROMPT, raises_after, simulated, until
+from tests.support.faults.simulated import (
+    PROMPT,
+    RECONNECT,
+    now,
+    outage,
+    raises_after,
+    simulated,
+    until,
+)
 
 pytestmark = simulated(size=1)
 
@@ -23,9 +31,7 @@ def alarm(request, cluster, direct):
 
     @asynccontextmanager
     async def active():
-        (member,) = await direct.members.list()
-        raising = pb.AlarmRequest(action="ACTIVATE", memberID=member.id, alarm=request.param)
-        await direct.call(rpcs.MAINTENANCE_ALARM, raising)
+        await raise_alarm(direct, request.param)
         yield
         before = writes(cluster)
         await asyncio.sleep(ALARM_SECONDS)
@@ -35,6 +41,12 @@ def alarm(request, cluster, direct):
         assert [request.param in reason for reason in reasons] == [True], reasons
 
     return active
+
+
+async def raise_alarm(etcd, name):
+    (member,) = await etcd.members.list()
+    request = pb.AlarmRequest(action="ACTIVATE", memberID=member.id, alarm=name)
+    await etcd.call(rpcs.MAINTENANCE_ALARM, request)
 
 
 def writes(cluster):
@@ -111,3 +123,46 @@ async def test_polling_during_an_alarm_leaves_no_work_for_later(cluster, etcd, a
         await asyncio.sleep(RESUME_SECONDS)
         assert writes(cluster) == before
         assert (await etcd.queue("jobs").take(lease=lease).open()).attempts == 1
+
+
+async def test_a_finished_job_is_not_repeated_if_all_leases_expire_in_the_alarm(
+    cluster, connect, direct
+):
+    runs, may_end = [], asyncio.Event()
+
+    async def job(_):
+        runs.append(1)
+        await may_end.wait()
+
+    machines = asyncio.gather(*(connect().once("report", job, ttl=3) for _ in range(30)))
+    await asyncio.sleep(1)
+    await raise_alarm(direct, "NOSPACE")
+    may_end.set()
+    with outage(cluster):
+        await asyncio.sleep(6)
+    await asyncio.sleep(10)
+    await direct.maintenance.disarm()
+    assert (sum(await machines), runs) == (1, [1])
+
+
+async def test_blocked_jobs_delay_neither_other_releases_nor_closing(cluster, etcd, direct):
+    queue, jobs = etcd.queue("jobs", retry_delay=5), []
+    for _ in range(20):
+        await queue.put("x")
+        jobs.append(await queue.take(ttl=600).open())
+    async with AsyncExitStack() as held:
+        await held.enter_async_context(etcd.lock("door", ttl=600))
+        await raise_alarm(direct, "NOSPACE")
+        for job in jobs:
+            await job.nack()
+        await asyncio.sleep(1)
+        with outage(cluster):
+            await held.aclose()
+    await until(lambda: is_free(direct.lock("door")), RECONNECT + 1)
+    began = now()
+    await etcd.close()
+    assert now() - began < 0.5
+
+
+async def is_free(lock):
+    return not await lock.locked()
