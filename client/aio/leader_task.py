@@ -65,7 +65,7 @@ class AsyncLeaderTask:
         self._term: AsyncTerm | None = None
         self._is_closed = False
         self._has_started = Event()
-        """Set once the task is a candidate, or has failed to become one for a lasting reason."""
+        """Set once the task is a candidate, or its first campaign has failed."""
         self._rejection: Exception | None = None
         self._campaign_error = self._work_error = ""
         self._is_unused = True
@@ -80,15 +80,15 @@ class AsyncLeaderTask:
     def last_error(self) -> str:
         """Why the task cannot campaign, or else what the last run raised, or an empty string."""
         if self._worker is not None and not self._has_started.is_set():
-            return self._campaign_error or "etcd has not responded yet"
+            return "etcd has not responded yet"
         return self._campaign_error or self._work_error
 
     @undone_by(lambda task, _: task.close())
     async def open(self) -> Self:
         """Become a candidate, without waiting to be elected. Entering ``async with`` calls this.
 
-        If etcd is unavailable for the client's ``timeout``, this returns anyway and the task
-        campaigns as soon as possible.
+        If etcd has an alarm, or is unavailable for the client's ``timeout``, this returns anyway
+        and the task campaigns as soon as possible.
 
         Returns:
             This task.
@@ -198,13 +198,13 @@ class AsyncLeaderTask:
         self._campaign_error = events.describe(error)
         self._observer.leader_task_failed(self._name, "campaign")
         events.recipe_error(f"election {self._name}", error)
+        self._has_started.set()
 
     def _on_rejected(self, error: Exception) -> None:
-        self._on_retry(error)
-        events.unexpected_error(error)
         if not self._has_started.is_set():
             self._rejection = error
-            self._has_started.set()
+        events.unexpected_error(error)
+        self._on_retry(error)
 
     # Leading
 

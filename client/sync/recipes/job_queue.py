@@ -208,9 +208,9 @@ class Job:
     put the timeout inside the block, where it raises an ordinary exception. After ten uncounted
     attempts of one job, a shutdown counts like a failure.
 
-    A retry with a delay resets that allowance. A shutdown also counts if etcd is unreachable for
-    the whole of the client's ``close()``, or with ``close(timeout=0)``. If you call :meth:`open`
-    instead of using a block, only closing the client is recognized as a shutdown.
+    A retry with a delay resets that allowance. A shutdown also counts if etcd is unreachable or has
+    an alarm for the whole of the client's ``close()``, or with ``close(timeout=0)``. If you call
+    :meth:`open` instead of using a block, only closing the client is recognized as a shutdown.
 
     Some timeouts around the block look like a shutdown: anyio's ``fail_after``, asyncio's
     ``wait_for`` on Python 3.11, and a timeout entered through an exit stack or in another task.

@@ -16,7 +16,8 @@ def report(etcd: Client, leadership: Leadership) -> None:
 
 def run_scheduler(etcd: Client, leadership: Leadership) -> None:
     scheduler = BackgroundScheduler()
-    scheduler.add_job(report, "interval", (etcd, leadership), seconds=1)
+    # An interval trigger would start over with each leader, and a long one might never fire
+    scheduler.add_job(report, "cron", (etcd, leadership), second="*")
     scheduler.start()
     try:
         leadership.lost.wait()
