@@ -10,8 +10,6 @@ from contextlib import suppress
 assert sys.platform != "win32"
 
 _PS = ("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "stat=", "-o", "lstart=")
-_MAX_FREEZE_PASSES = 10
-"""A process that we may not stop can fork forever."""
 
 
 class Process:
@@ -39,6 +37,11 @@ class Process:
     def receives_ctrl_c(self) -> bool:
         """Return whether Ctrl-C at our terminal interrupts the process."""
         return self._group == os.getpgrp() and not self.ignores(signal.SIGINT)
+
+    def terminate(self) -> None:
+        """Send SIGTERM, and continue the process so that it can handle that."""
+        self.send(signal.SIGTERM)
+        self.send(signal.SIGCONT)
 
     def send(self, number: int) -> None:
         """Send a signal, unless the process has exited or belongs to another user."""
@@ -85,26 +88,6 @@ class Descendants:
         self._known = found
         return [each for each in found if each not in self._excluded]
 
-    def terminate(self) -> list[Process]:
-        """Send SIGTERM to all processes at one instant, and return them.
-
-        The processes are stopped first. Otherwise a child that is forked meanwhile would miss the
-        signal, or a program that a signal handler starts would receive it.
-        """
-        frozen: dict[Process, None] = {}
-        for _ in range(_MAX_FREEZE_PASSES):
-            new = [each for each in self.find() if each not in frozen]
-            if not new:
-                break
-            for each in new:
-                each.send(signal.SIGSTOP)
-                frozen[each] = None
-        for each in frozen:
-            each.send(signal.SIGTERM)
-        for each in reversed(frozen):  # children first, so that no shell sees a stopped job
-            each.send(signal.SIGCONT)
-        return list(frozen)
-
     def kill(self) -> None:
         """Send SIGKILL to all processes."""
         for each in self.find():
@@ -116,6 +99,11 @@ def has_procfs() -> bool:
     with suppress(OSError):
         return sys.platform == "linux" and os.readlink("/proc/self") == str(os.getpid())
     return False
+
+
+def has_exited(pid: int) -> bool:
+    """Return whether a process has exited. This needs ``/proc``."""
+    return _read_stat(pid) is None
 
 
 def _list_processes() -> list[Process]:

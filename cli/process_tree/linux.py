@@ -76,9 +76,7 @@ class SupervisedTree(PolledTree):
         return int(report) if report else self._child.wait() or 1  # the supervisor was killed
 
     def terminate_command(self) -> None:
-        for each in self.members():
-            if each.pid == self.pid:
-                each.send(signal.SIGTERM)
+        self.terminate([each for each in self.members() if each.pid == self.pid])
 
     def kill(self) -> None:
         self._descendants.kill()

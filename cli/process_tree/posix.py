@@ -6,9 +6,10 @@ contain the rest of a pipeline, so the tree is found by ancestry instead.
 
 from __future__ import annotations
 
+import signal
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 
 assert sys.platform != "win32"
@@ -40,14 +41,14 @@ class PolledTree:
     def is_gone(self) -> bool:
         return self._child.poll() is not None and not self.members()
 
-    def terminate(self) -> list[Process]:
-        if not (signaled := self._descendants.terminate()):  # processes cannot always be listed
-            self.terminate_command()
-        return signaled
+    def terminate(self, members: Collection[Process]) -> None:
+        for each in members:
+            each.terminate()
 
     def terminate_command(self) -> None:
         with suppress(PermissionError):
             self._child.terminate()
+            self._child.send_signal(signal.SIGCONT)
 
     def kill(self) -> None:
         self._descendants.kill()

@@ -1,4 +1,9 @@
-"""One run of a command under a lock: when to stop its processes, and when the lock can go."""
+"""One run of a command under a lock: when to stop its processes, and when the lock can go.
+
+After a signal, the tree stops from the top down: a process gets SIGTERM once its parent has exited.
+A parent that handles the signal may still need its children, such as a pool's workers or a ``tee``.
+A lost lock leaves no time for that, so all processes get SIGTERM at once.
+"""
 
 from __future__ import annotations
 
@@ -6,11 +11,11 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from math import inf
 from queue import Empty, SimpleQueue
-from typing import Final
+from typing import Final, Literal
 
 from ...client.platforms import MAX_WAIT_SECONDS
 from ..output import stderr
@@ -28,8 +33,8 @@ _MAX_POLL_LOAD: Final = 0.02
 """The share of time spent listing processes, which slows polling on a machine with many of them."""
 _MIN_POLL_SECONDS: Final = 0.01
 _MAX_POLL_SECONDS: Final = 2.0
-_LINGER_SECONDS: Final = 1.0
-"""The time that a failed command's leftovers get to exit, such as a ``tee`` with its last lines."""
+_LINGER_SECONDS: Final = 0.25
+"""The time that leftovers get to exit by themselves, such as a ``tee`` with its last lines."""
 _NOTICE_SECONDS: Final = 5.0
 _MAX_SHOWN_PROCESSES: Final = 10
 
@@ -49,24 +54,25 @@ class Run:
         self.was_signaled = False
         self.was_cut_short = False
         self._ttl_seconds = ttl_seconds
-        self._events: SimpleQueue[int | str | None] = SimpleQueue()
-        """Signal numbers, notices about a lost lock, and None when the command exits."""
+        self._events: SimpleQueue[int | Literal["lost", "exited"]] = SimpleQueue()
         self._return_code: int | None = None
         self._members: set[Member] = set()
         """The processes at the last poll."""
         self._poll_seconds = _POLL_SECONDS
         self._at_ctrl_c: set[Member] = set()
-        self._terminated: set[Member] | None = None
-        """The processes that last received SIGTERM, or None until the tree is being stopped."""
-        self._kill_at = inf
+        self._at_stop: set[Member] | None = None
+        """The processes when stopping began. Later ones may be the programs of a cleanup."""
+        self._terminated: set[Member] = set()
+        self._terminate_all_at = self._kill_at = inf
+        self._has_offered_kill = False
 
     def on_signal(self, number: int, _frame: object = None) -> None:
         """Stop the tree. Leave SIGINT to the command, which also gets it from the terminal."""
         self._events.put(number)
 
-    def on_lost(self, notice: str) -> None:
-        """Stop the tree and print a notice. Kill whatever still runs after one TTL."""
-        self._events.put(notice)
+    def on_lost(self) -> None:
+        """Stop the tree, and kill whatever still runs after one TTL."""
+        self._events.put("lost")
 
     def start(
         self, command: Sequence[str], environment: Mapping[str, str], stdin: int | None
@@ -82,7 +88,8 @@ class Run:
             while (code := self._return_code) is None:
                 self._step(self._poll_seconds)
             self._step(0)  # a signal that ended the command may still be queued
-            if code or self._at_ctrl_c & self._members or self._terminated is not None:
+            was_interrupted = code != 0 and self._at_ctrl_c & self._members
+            if self._at_stop is not None or code < 0 or was_interrupted:
                 self._stop_leftovers()
         except BaseException:
             self._tree.kill()
@@ -93,7 +100,7 @@ class Run:
 
     def _wait_for_command(self) -> None:
         self._return_code = self._tree.wait()
-        self._events.put(None)
+        self._events.put("exited")
 
     def _step(self, timeout_seconds: float) -> None:
         """Wait for an event, and then handle all events and poll the tree."""
@@ -108,57 +115,70 @@ class Run:
             max(_POLL_SECONDS, cost_seconds / _MAX_POLL_LOAD), _MAX_POLL_SECONDS
         )
         if now >= self._kill_at:
-            self.was_cut_short = True
+            self.was_cut_short |= bool(self._members)
             self._tree.kill()
+        elif now >= self._terminate_all_at and self._at_stop:
+            self._terminate(self._at_stop & self._members)  # a shell defers its trap until then
 
-    def _handle(self, event: int | str | None) -> None:
-        if event == signal.SIGINT:
-            self._at_ctrl_c = set(self._tree.members())
-        elif isinstance(event, str):
+    def _handle(self, event: int | Literal["lost", "exited"]) -> None:
+        if event == "exited":
+            return
+        if event == "lost":
             self._kill_at = time.monotonic() + self._ttl_seconds
-            if self._terminated is None:
-                self._terminate()
-            _notice(event)
-        elif event is not None:
+            if self._begin_stopping():
+                self._tree.terminate_command()
+            self._terminate(self._at_stop or ())
+        elif self._has_offered_kill and event in (signal.SIGINT, signal.SIGTERM):
+            self._kill_at = 0.0
+        elif event == signal.SIGINT:
+            self._at_ctrl_c = set(self._tree.members())
+        else:
             self.was_signaled = True
             # A terminal also sends SIGHUP and SIGQUIT to the tree, so the work may be dead.
             self.was_cut_short |= event != signal.SIGTERM
-            if self._terminated is None:
-                self._terminate()
-            elif event == signal.SIGTERM:
-                self._tree.terminate_command()  # but not the programs that its cleanup runs
+            if self._begin_stopping() or event == signal.SIGTERM:
+                self._tree.terminate_command()
 
-    def _terminate(self) -> None:
-        self._terminated = set(self._tree.terminate())
-        # The last poll counts too, because a SIGTERM for our group may have ended children.
-        self.was_cut_short |= any(
-            each.pid != self._tree.pid and not each.ignores(signal.SIGTERM)
-            for each in self._terminated | self._members
-        )
+    def _begin_stopping(self) -> bool:
+        """Note the processes that have to stop. Return False if stopping has already begun."""
+        if self._at_stop is not None:
+            return False
+        self._at_stop = set(self._tree.members())
+        self._terminate_all_at = time.monotonic() + self._ttl_seconds
+        return True
+
+    def _terminate(self, members: Iterable[Member]) -> None:
+        """Send SIGTERM to each of these descendants of the command, unless it already had it."""
+        new = {each for each in members if each.pid != self._tree.pid} - self._terminated
+        if new:
+            self._terminated |= new
+            self.was_cut_short |= any(not each.ignores(signal.SIGTERM) for each in new)
+            self._tree.terminate(new)
 
     def _stop_leftovers(self) -> None:
         """Stop the processes that have outlived the command, and wait until they are gone."""
-        ended_at, has_noticed = time.monotonic(), False
+        if self._begin_stopping():
+            self._tree.terminate_command()  # it is still running if its supervisor was killed
+        ended_at = time.monotonic()
         while not self._tree.is_gone():
             seconds = time.monotonic() - ended_at
-            members = self._members
-            if members and not self._may_be_cleaning_up(members, seconds):
-                self._terminate()
-            elif members and seconds >= _NOTICE_SECONDS and not has_noticed:
-                has_noticed = True
-                pids = sorted(each.pid for each in members)[:_MAX_SHOWN_PROCESSES]
-                _notice(f"Waiting for the command's processes to exit: {', '.join(map(str, pids))}")
+            pids = {each.pid for each in self._members}
+            if seconds >= _LINGER_SECONDS:
+                orphans = (each for each in self._members if each.parent not in pids)
+                self._terminate(each for each in orphans if not self._is_handling_ctrl_c(each))
+            # A write can block, so it must not precede a pending kill
+            if pids and seconds >= _NOTICE_SECONDS and self._kill_at == inf:
+                self._offer_kill(pids)
             self._step(min(max(seconds / 10, _MIN_POLL_SECONDS), self._poll_seconds))
 
-    def _may_be_cleaning_up(self, members: set[Member], seconds_since_end: float) -> bool:
-        """Return whether to leave the remaining processes alone for now."""
-        if self._terminated is not None:  # newer processes may be the programs of a trap
-            return bool(members & self._terminated)
-        if any(each.receives_ctrl_c() for each in members & self._at_ctrl_c):
-            return seconds_since_end < self._ttl_seconds
-        return seconds_since_end < _LINGER_SECONDS
+    def _is_handling_ctrl_c(self, member: Member) -> bool:
+        return member in self._at_ctrl_c and member.receives_ctrl_c()
 
-
-def _notice(text: str) -> None:
-    with suppress(OSError):  # the terminal has hung up, or the reader has gone
-        stderr.notice(text)
+    def _offer_kill(self, pids: set[int]) -> None:
+        if self._has_offered_kill:
+            return
+        self._has_offered_kill = True
+        shown = ", ".join(map(str, sorted(pids)[:_MAX_SHOWN_PROCESSES]))
+        with suppress(OSError):  # the terminal has hung up, or the reader has gone
+            stderr.notice(f"Waiting for the command's processes to exit: {shown}")
+            stderr.notice("Press Ctrl-C or send SIGTERM to kill them.")

@@ -17,7 +17,7 @@ from contextlib import suppress
 
 assert sys.platform == "linux"
 
-from .descendants import Descendants  # noqa: E402
+from .descendants import Descendants, has_exited  # noqa: E402
 
 RELAYED_SIGNALS = frozenset({signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM})
 """The signals that ``pinwheel`` handles. The supervisor starts with them blocked."""
@@ -65,11 +65,14 @@ def main(
         if not _reap(channel, pid):
             return
         received = signal.sigwaitinfo({signal.SIGCHLD, *RELAYED_SIGNALS})
-        is_relayed = received.si_signo in RELAYED_SIGNALS and os.getppid() == parent
-        if is_relayed and any(each.pid == received.si_pid for each in tree.find()):
-            os.kill(parent, received.si_signo)  # a script's `kill $PPID` is meant for pinwheel
+        sender = received.si_pid  # 0 for the terminal, which also signals pinwheel
+        is_relayed = received.si_signo in RELAYED_SIGNALS and sender and os.getppid() == parent
+        # A script's `kill $PPID` is meant for pinwheel. /bin/kill has exited by now.
+        if is_relayed and (any(each.pid == sender for each in tree.find()) or has_exited(sender)):
+            os.kill(parent, received.si_signo)
     deadline = time.monotonic() + grace_seconds
-    tree.terminate()
+    for each in tree.find():
+        each.terminate()
     while _reap(channel, pid):
         if time.monotonic() >= deadline:
             tree.kill()

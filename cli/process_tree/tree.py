@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable
-from typing import Protocol
+from typing import Any, Protocol
 
 
 class Member(Hashable, Protocol):
@@ -11,6 +11,11 @@ class Member(Hashable, Protocol):
 
     @property
     def pid(self) -> int: ...
+
+    @property
+    def parent(self) -> int:
+        """The parent's process ID, or 0 if it is unknown."""
+        ...
 
     def ignores(self, number: int) -> bool:
         """Return whether the process is known to ignore a signal."""
@@ -39,9 +44,8 @@ class Tree(Protocol):
         """Return whether every process has exited."""
         ...
 
-    def terminate(self) -> Collection[Member]:
-        """Ask every process to exit, and return those processes."""
-        ...
+    def terminate(self, members: Collection[Any]) -> None:
+        """Ask these of its members to exit."""
 
     def terminate_command(self) -> None:
         """Ask only the command itself to exit."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ctypes
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from ctypes import wintypes
 from dataclasses import dataclass
 from typing import Final
@@ -55,6 +55,7 @@ class _ProcessIds(ctypes.Structure):
 @dataclass(frozen=True)
 class _Process:
     pid: int
+    parent: int = 0
 
     def ignores(self, number: int) -> bool:
         return False
@@ -100,10 +101,8 @@ class JobTree:
     def is_gone(self) -> bool:
         return self._child.poll() is not None and not self.members()
 
-    def terminate(self) -> list[_Process]:
-        members = self.members()
-        self.kill()  # Windows has no SIGTERM
-        return members
+    def terminate(self, members: Collection[_Process]) -> None:
+        self.kill()  # Windows has no SIGTERM, so there is no cleanup to spare the others for
 
     def terminate_command(self) -> None:
         self._child.terminate()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 import subprocess
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import NamedTuple, TypeAlias
 
@@ -17,6 +18,7 @@ from ...protos.rpcs import KV_RANGE
 from ..child_process import start_with
 from ..exits import Failure
 from ..flags import is_etcdctl
+from ..output import stderr
 from ..process_tree.run import Run
 from ..session import Session
 from ..signals import handling, terminable, termination_signals
@@ -66,7 +68,9 @@ def run_command(command: Sequence[str], lock: Held, ttl_seconds: int) -> Outcome
     run = Run(ttl_seconds)
 
     def on_lost(reason: LossReason) -> None:
-        run.on_lost(f"The lock was lost ({reason}); terminating {command[0]}")
+        run.on_lost()  # first, because writing can block
+        with suppress(OSError):  # the terminal has hung up, or the reader has gone
+            stderr.notice(f"The lock was lost ({reason}); terminating {command[0]}")
 
     # The handlers must not raise, or the lock could be released while the command is still running.
     with handling(dict.fromkeys([signal.SIGINT, *termination_signals()], run.on_signal)):

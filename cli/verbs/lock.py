@@ -32,9 +32,8 @@ def lock(session: Session, words: tuple[str, ...], ttl: int, command: tuple[str,
     environment has ETCD_LOCK_KEY and ETCD_LOCK_REV, a fencing token that increases with each
     holder.
 
-    On SIGTERM, SIGHUP or SIGQUIT, or if the command fails, all of its processes receive SIGTERM,
-    and the lock is held until they exit. If the lock is lost, they receive SIGTERM, and SIGKILL
-    one TTL later.
+    SIGTERM, SIGHUP and SIGQUIT stop the command and then its remaining processes, and the lock is
+    held until all have exited. If the lock is lost, all receive SIGTERM, and SIGKILL one TTL later.
 
     \b
     Example:

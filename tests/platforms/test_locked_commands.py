@@ -62,12 +62,12 @@ def test_ctrl_c_stops_a_child_that_ignores_it(locked, etcd_client):
 
 @finds_every_orphan
 @pytest.mark.parametrize("code", [0, 3])
-def test_only_a_successful_command_leaves_its_child_running(locked, etcd_client, tmp_path, code):
+def test_a_command_that_exits_leaves_its_child_running(locked, etcd_client, tmp_path, code):
     program, child = locked
     exit_with(code, tmp_path)
     assert program.process.wait(100) == code
     assert not etcd_client.get_prefix("held/")
-    assert is_running(child) == (code == 0)
+    assert is_running(child)
 
 
 @finds_every_orphan

@@ -19,21 +19,11 @@ needs_supervisor = not_applicable(sys.platform != "linux", "only Linux has child
 BACKUP = 'sh -c "$work" child; touch continued'
 STUBBORN = """sh -c "trap '' TERM; $work" child; exit"""
 FORKER = """
-import os, signal
-signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
-children = []
-while len(children) < 200 and not signal.sigpending():
-    if not (pid := os.fork()):
-        signal.alarm(100)
-        signal.pthread_sigmask(signal.SIG_SETMASK, ())
-        signal.pause()
-    children.append(pid)
-    if len(children) == 20:
-        open("forking", "w").close()
-os.kill(children[-1], signal.SIGTERM)  # it may be newer than the signal
-for pid in children:
-    os.waitpid(pid, 0)
-os._exit(3)
+for i in $(seq 200); do
+    sleep 300 & echo $! >> children
+    test $i = 20 && touch forking
+done
+wait
 """
 
 
@@ -65,13 +55,37 @@ def test_orphans_in_other_sessions_and_stopped_processes_are_stopped(scripts):
     assert scripts.finish(holder, orphan, child) == 128 + SIGTERM
 
 
+@needs_supervisor
 def test_a_child_that_is_forked_during_the_signal_is_stopped(scripts):
-    """The parent waits for its children, so it would hang if one of them missed the signal."""
-    (scripts.directory / "forker.py").write_text(FORKER)
-    holder = scripts.start(f"exec {sys.executable} -IS forker.py")
+    holder = scripts.start(FORKER)
     scripts.wait_for("forking")
     holder.terminate()
+    assert scripts.finish(holder) == 128 + SIGTERM
+    children = (scripts.directory / "children").read_text().split()
+    assert not any(map(psutil.pid_exists, map(int, children)))
+
+
+def test_a_command_that_handles_sigterm_keeps_its_children(scripts):
+    script = """
+    trap 'touch stopping' TERM
+    sh -c 'touch started; read _ < gate; touch finished' &
+    wait; wait; exit 3
+    """
+    holder = scripts.start(script)
+    scripts.wait_for("started")
+    holder.terminate()
+    scripts.wait_for("stopping")
+    scripts.open_gate()
     assert scripts.finish(holder) == 3
+    assert (scripts.directory / "finished").exists()
+
+
+@pytest.mark.timing
+def test_a_child_that_defers_a_trap_is_stopped_after_one_ttl(scripts):
+    holder = scripts.start(f"trap 'exit 3' TERM; {BACKUP}", ttl=3)
+    child = scripts.process("child")
+    holder.terminate()
+    assert scripts.finish(holder, child) == 3
 
 
 @pytest.mark.timing
@@ -79,7 +93,7 @@ def test_a_cleanup_that_outlasts_the_ttl_finishes_under_the_lock(scripts):
     """The outer shell dies at once. The inner one runs a program in its trap."""
     (scripts.directory / "inner").write_text(f"""{PRELUDE}
     trap 'sh -c "touch cleaning; read _ < gate" && touch cleaned; exit' TERM
-    sh -c "$work" child
+    sh -c "$work" child & wait
     """)
     holder = scripts.start("sh inner; exit", ttl=3)
     scripts.process("child")
@@ -95,14 +109,14 @@ def test_a_cleanup_that_outlasts_the_ttl_finishes_under_the_lock(scripts):
 
 
 @pytest.mark.slow
-def test_a_child_that_ignores_sigterm_keeps_the_lock_and_is_named(scripts):
+def test_a_child_that_ignores_sigterm_keeps_the_lock_until_another_signal(scripts):
     holder = scripts.start(STUBBORN)
     child = scripts.process("child")
     holder.terminate()
     assert holder.stderr.readline().endswith(b"processes to exit: %d\n" % child.pid)
     assert scripts.is_locked()
-    child.kill()
-    assert scripts.finish(holder) == 128 + SIGTERM
+    holder.terminate()
+    assert scripts.finish(holder, child) == 128 + SIGTERM
 
 
 def test_a_second_sigterm_reaches_the_command(scripts):
@@ -119,7 +133,8 @@ def test_a_second_sigterm_reaches_the_command(scripts):
 
 @needs_supervisor
 def test_a_process_that_a_trap_leaves_behind_is_stopped(scripts):
-    holder = scripts.start(f"""trap 'sh -c "$work" late & read _ < gate; exit 3' TERM; {BACKUP}""")
+    trap = """trap 'sh -c "$work" late & read _ < gate; exit 3' TERM"""
+    holder = scripts.start(f'{trap}; sh -c "$work" child & wait')
     scripts.process("child")
     holder.terminate()
     late = scripts.process("late")
@@ -137,11 +152,12 @@ def test_a_lost_lock_kills_a_child_that_ignores_sigterm(scripts):
 
 
 @pytest.mark.parametrize("code", [0, 3])
-def test_ctrl_c_that_ends_a_script_stops_its_background_child(scripts, code):
+def test_ctrl_c_stops_the_background_child_of_a_script_that_then_fails(scripts, code):
     holder = scripts.start(f"""trap 'exit {code}' INT; sh -c "$work" child & wait""")
     child = scripts.process("child")
     os.killpg(holder.pid, SIGINT)
-    assert scripts.finish(holder, child) == code
+    assert scripts.finish(holder) == code
+    assert is_running(child) == (code == 0)
 
 
 def test_a_child_finishes_its_own_cleanup_after_ctrl_c(scripts):
@@ -162,11 +178,11 @@ def test_a_child_finishes_its_own_cleanup_after_ctrl_c(scripts):
 
 
 @needs_supervisor
-def test_the_leftovers_of_a_failed_command_are_stopped(scripts):
-    holder = scripts.start('sh -c "$work" child & read _ < gate; exit 3')
+def test_the_children_of_a_killed_command_are_stopped(scripts):
+    holder = scripts.start(f"note shell $$; {BACKUP}")
     child = scripts.process("child")
-    scripts.open_gate()
-    assert scripts.finish(holder, child) == 3
+    scripts.process("shell").kill()
+    assert scripts.finish(holder, child) == 128 + SIGKILL
 
 
 def test_a_daemon_outlives_a_successful_command_that_survived_ctrl_c(scripts):
@@ -213,8 +229,9 @@ def test_orphans_do_not_remain_as_zombies(scripts):
     eventually(lambda: len(supervisor.children()) == 1)
 
 
-def test_a_script_can_signal_pinwheel_as_its_parent(scripts):
-    holder = scripts.start('sh -c "$work" child & read _ < gate; kill $PPID; wait')
+@pytest.mark.parametrize("kill", ["kill $PPID", "sh -c 'kill $0' $PPID"])
+def test_a_script_can_signal_pinwheel_as_its_parent(scripts, kill):
+    holder = scripts.start(f'sh -c "$work" child & read _ < gate; {kill}; wait')
     child = scripts.process("child")
     scripts.open_gate()
     assert scripts.finish(holder, child) == 128 + SIGTERM
@@ -242,7 +259,7 @@ def test_nohup_protects_pinwheel_and_its_command(scripts):
 @pytest.mark.parametrize(
     ("script", "number", "is_done"),
     [
-        (f"trap : TERM; {BACKUP}", SIGTERM, False),
+        ("trap 'exit 0' TERM; sh -c \"$work\" child & wait", SIGTERM, False),
         ("trap 'exit 0' TERM; echo $$ > child.pid; read _ < gate", SIGTERM, True),
         ("trap 'exit 0' TERM; echo $$ > child.pid; read _ < gate", SIGHUP, False),
     ],
@@ -258,17 +275,8 @@ def test_once_records_only_a_run_that_was_not_cut_short(scripts, pinwheel, scrip
     )
 
 
-@pytest.mark.timing
-def test_once_does_not_record_a_run_whose_child_died_of_a_sigterm_for_the_group(scripts):
-    holder = scripts.start('trap : TERM; sh -c "$work" child; exit 0', verb="once")
-    child = scripts.process("child")
-    wait_for_a_lease_to_expire(scripts, 1)  # pinwheel has then polled the tree
-    os.killpg(holder.pid, SIGTERM)  # as timeout(1) and systemd do
-    assert scripts.finish(holder, child) == 128 + SIGTERM
-
-
 def test_once_does_not_restart_after_sigterm_and_a_lost_lock(scripts):
-    script = f"trap 'touch cleaning; read _ < gate; exit 3' TERM; {BACKUP}"
+    script = """trap 'touch cleaning; read _ < gate; exit 3' TERM; sh -c "$work" child & wait"""
     holder = scripts.start(script, verb="once")
     scripts.process("child")
     holder.terminate()

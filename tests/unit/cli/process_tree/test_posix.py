@@ -79,7 +79,7 @@ def test_a_reused_process_id_is_not_signaled(idle):
 def test_the_command_is_terminated_if_processes_cannot_be_listed(idle, monkeypatch):
     monkeypatch.setattr(descendants, "_list_processes", list)
     tree = PolledTree(idle)
-    tree.terminate()
+    tree.terminate_command()
     assert tree.wait() == -signal.SIGTERM
     assert tree.is_gone()
 
@@ -93,7 +93,7 @@ def test_a_process_of_another_user_is_waited_for(idle, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(os, "kill", deny)
         patch.setattr(signal, "pidfd_send_signal", deny, raising=False)
-        tree.terminate()
+        tree.terminate(tree.members())
         tree.kill()
     assert not tree.is_gone()
     idle.communicate(b"\n")
