@@ -187,11 +187,11 @@ def check(record, app):
     for session in record.apps[app].sessions:
         end = max(session.closed_at, *(each.end for each in session.operations))
         is_calm = record.was_calm(app, session.start, session.closed_at)
-        stopped_at = max([session.closed_at, *(run.end for run in session.runs)])
+        stopped_at = end if session.runs else session.closed_at
         stayed_calm = record.was_calm(app, session.start, stopped_at)
         is_paused = record.was_paused(app, session.closing_at, end + SLACK_SECONDS)
         problems = {
-            "safety.close": () if is_paused else _delays(session),
+            "safety.close": () if is_paused else _delays(session, stayed_calm),
             "safety.close_error": _wrong_outcomes(session, stayed_calm),
             "safety.close_release": _remaining_keys(record, session) if is_calm else (),
             "safety.leak": () if is_paused else session.leaks,
@@ -201,12 +201,19 @@ def check(record, app):
                 yield Violation(rule, app, session.closing_at, f"{session.name}: {text}")
 
 
-def _delays(session):
+def _delays(session, is_calm):
+    # A leader's operation ends with its function. If close() could not wait for that, the leader
+    # resigns afterward, which may time out during a fault.
+    resign_seconds = 0 if is_calm else CLOSE_SECONDS
+    late = [
+        run.end + resign_seconds
+        for run in session.runs
+        if run.end > session.closing_at + _PROMPT_SECONDS
+    ]
     if (seconds := session.closed_at - session.closing_at) > CLOSE_SECONDS + SLACK_SECONDS:
         yield f"close() took {seconds:.1f} s"
     for start, end, (name, error) in session.operations:
-        # A leader's operation ends with its function, which may outlast close()
-        ends = [run.end for run in session.runs if name in _LEADER_NAMES]
+        ends = late if name in _LEADER_NAMES else ()
         if (seconds := end - max(start, session.closed_at, *ends)) > SLACK_SECONDS:
             yield f"{name} outlasted close() by {seconds:.1f} s, and ended with {error!r}"
 
