@@ -34,6 +34,7 @@ from .drivers.core import AsyncCore
 from .leader_task import AsyncLeaderTask
 from .lease import AsyncLease
 from .lock import AsyncLeadership, read_holder
+from .release import back_off
 from .term import AsyncTerm
 from .watch import AsyncWatch
 
@@ -178,7 +179,7 @@ class AsyncElection:
                 if not (is_lost or waits_out(error, f"election {self._full_name}")):
                     raise
                 on_retry(error)
-            await sleep(backoff.next_seconds())
+            await back_off(backoff.next_seconds(), lambda: self._core.closing)
 
     @property
     def _full_name(self) -> str:

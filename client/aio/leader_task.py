@@ -214,7 +214,10 @@ class AsyncLeaderTask:
             await term.run(partial(self._call_work, term.leadership))
         finally:
             self._observer.leader_task_leads(self, is_leader=False)
-            await term.end()
+            try:
+                await term.end()
+            except Exception as error:  # from an interceptor; the revocation is retried
+                events.unexpected_error(error)
 
     async def _call_work(self, leadership: AsyncLeadership) -> None:
         """Run the function, and report its end unless the loss of leadership explains it."""

@@ -97,10 +97,15 @@ async def drain(
                 with suppress(ClientClosed, RuntimeError):  # no thread can start
                     blocked.add(release)
                     continue
-            for _ in range(round(retry_delay(error) / RETRY_SECONDS)):
-                if not is_closed():  # closing waits for this worker
-                    await sleep(RETRY_SECONDS)
+            await back_off(retry_delay(error), is_closed)
             backlog.add(release)
+
+
+async def back_off(seconds: float, is_closed: Callable[[], object]) -> None:
+    """Sleep before a retry, and wake up early if the client closes."""
+    while seconds > 0 and not is_closed():
+        await sleep(min(seconds, RETRY_SECONDS))
+        seconds -= RETRY_SECONDS
 
 
 @contextmanager

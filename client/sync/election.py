@@ -35,6 +35,7 @@ from .drivers.core import SyncCore
 from .leader_task import LeaderTask
 from .lease import Lease
 from .lock import Leadership, read_holder
+from .release import back_off
 from .term import Term
 from .watch import Watch
 
@@ -179,7 +180,7 @@ class Election:
                 if not (is_lost or waits_out(error, f"election {self._full_name}")):
                     raise
                 on_retry(error)
-            sleep(backoff.next_seconds())
+            back_off(backoff.next_seconds(), lambda: self._core.closing)
 
     @property
     def _full_name(self) -> str:

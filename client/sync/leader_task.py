@@ -213,7 +213,10 @@ class LeaderTask:
             term.run(partial(self._call_work, term.leadership))
         finally:
             self._observer.leader_task_leads(self, is_leader=False)
-            term.end()
+            try:
+                term.end()
+            except Exception as error:  # from an interceptor; the revocation is retried
+                events.unexpected_error(error)
 
     def _call_work(self, leadership: Leadership) -> None:
         """Run the function, and report its end unless the loss of leadership explains it."""

@@ -98,10 +98,15 @@ def drain(
                 with suppress(ClientClosed, RuntimeError):  # no thread can start
                     blocked.add(release)
                     continue
-            for _ in range(round(retry_delay(error) / RETRY_SECONDS)):
-                if not is_closed():  # closing waits for this worker
-                    sleep(RETRY_SECONDS)
+            back_off(retry_delay(error), is_closed)
             backlog.add(release)
+
+
+def back_off(seconds: float, is_closed: Callable[[], object]) -> None:
+    """Sleep before a retry, and wake up early if the client closes."""
+    while seconds > 0 and not is_closed():
+        sleep(min(seconds, RETRY_SECONDS))
+        seconds -= RETRY_SECONDS
 
 
 @contextmanager

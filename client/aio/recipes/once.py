@@ -12,13 +12,14 @@ from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
 from ...errors import EtcdError
 from ...recipes.periods import Task
-from ...runtime.async_waiting import call, sleep
+from ...runtime.async_waiting import call
 from ...runtime.events import ALARM_ERRORS
 from ..drivers.core import AsyncCore
 from ..election import AsyncElection
 from ..kv import AsyncKV
 from ..lease import AsyncLeases
 from ..lock import AsyncLeadership
+from ..release import back_off
 from ..term import AsyncTerm
 
 T = TypeVar("T")
@@ -49,11 +50,11 @@ async def once(
             await term.begin(partial(campaign, on_retry=errors.append))
             if errors and isinstance(errors[0], ALARM_ERRORS):
                 await term.leadership.lost.wait(RECORD_SECONDS)
-            if await _retry_in_outage(what, partial(kv.count, task.done)):
+            if await _retry_in_outage(core, what, partial(kv.count, task.done)):
                 return False
             if await _finish(work, term):
                 core.check_not_closing()  # the work was told to stop, and may have returned early
-                await _retry_in_outage(what, partial(_record, core, task, own_name))
+                await _retry_in_outage(core, what, partial(_record, core, task, own_name))
                 return True
 
 
@@ -79,7 +80,7 @@ async def _record(core: AsyncCore, task: Task, own_name: bytes) -> None:
     await AsyncKV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-async def _retry_in_outage(what: str, request: Callable[[], Awaitable[T]]) -> T:
+async def _retry_in_outage(core: AsyncCore, what: str, request: Callable[[], Awaitable[T]]) -> T:
     """Send a request, and retry it indefinitely during an outage or an alarm."""
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
@@ -88,4 +89,4 @@ async def _retry_in_outage(what: str, request: Callable[[], Awaitable[T]]) -> T:
         except EtcdError as error:
             if not waits_out(error, what):
                 raise
-        await sleep(backoff.next_seconds())
+        await back_off(backoff.next_seconds(), lambda: core.caller.channel.closed)

@@ -14,12 +14,13 @@ from ...error_handler.retry_modes import waits_out
 from ...errors import EtcdError
 from ...recipes.periods import Task
 from ...runtime.events import ALARM_ERRORS
-from ...runtime.waiting import call, sleep
+from ...runtime.waiting import call
 from ..drivers.core import SyncCore
 from ..election import Election
 from ..kv import KV
 from ..lease import Leases
 from ..lock import Leadership
+from ..release import back_off
 from ..term import Term
 
 T = TypeVar("T")
@@ -50,11 +51,11 @@ def once(
             term.begin(partial(campaign, on_retry=errors.append))
             if errors and isinstance(errors[0], ALARM_ERRORS):
                 term.leadership.lost.wait(RECORD_SECONDS)
-            if _retry_in_outage(what, partial(kv.count, task.done)):
+            if _retry_in_outage(core, what, partial(kv.count, task.done)):
                 return False
             if _finish(work, term):
                 core.check_not_closing()  # the work was told to stop, and may have returned early
-                _retry_in_outage(what, partial(_record, core, task, own_name))
+                _retry_in_outage(core, what, partial(_record, core, task, own_name))
                 return True
 
 
@@ -80,7 +81,7 @@ def _record(core: SyncCore, task: Task, own_name: bytes) -> None:
     KV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-def _retry_in_outage(what: str, request: Callable[[], T]) -> T:
+def _retry_in_outage(core: SyncCore, what: str, request: Callable[[], T]) -> T:
     """Send a request, and retry it indefinitely during an outage or an alarm."""
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
@@ -89,4 +90,4 @@ def _retry_in_outage(what: str, request: Callable[[], T]) -> T:
         except EtcdError as error:
             if not waits_out(error, what):
                 raise
-        sleep(backoff.next_seconds())
+        back_off(backoff.next_seconds(), lambda: core.caller.channel.closed)

@@ -384,6 +384,8 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(5000007, id="logins_of_an_excluded_endpoint_starve_the_others"),
         pytest.param(5000019, id="short_connections_hide_a_hanging_token"),
         pytest.param(5000335, id="late_renewals_in_a_row_look_prompt"),
+        pytest.param(6000002, id="interceptor_raises_while_a_leader_task_resigns"),
+        pytest.param(6000003, id="campaign_sleeps_through_close"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
