@@ -8,7 +8,7 @@
                      +-- the client closes --> stop(), wait() --> timeout: renewal ends
 
 A function outlives ``close`` if it is slow, or if its own thread or task makes that call. The lease
-is then left to expire. If the function ends first, the term resigns on a connection of its own.
+is then left to expire, but the term still resigns when the function ends, on a new connection.
 """
 
 from __future__ import annotations
