@@ -9,7 +9,8 @@ from contextlib import suppress
 
 assert sys.platform != "win32"
 
-_PS = ("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "stat=", "-o", "lstart=")
+_COLUMNS = ("-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "stat=", "-o", "lstart=")
+_SHELLS = (b"sh", b"ash", b"bash", b"busybox", b"dash", b"ksh", b"ksh93", b"mksh", b"zsh")
 
 
 class Process:
@@ -33,6 +34,14 @@ class Process:
     def ignores(self, number: int) -> bool:
         """Return whether the process is known to ignore a signal."""
         return bool(self._ignored >> (number - 1) & 1)
+
+    def is_shell(self) -> bool:
+        """Return whether the process is known to be a POSIX shell."""
+        if not has_procfs():
+            return _ps("-o", "ucomm=", "-p", str(self.pid)).strip() in _SHELLS
+        with suppress(OSError):  # a script's name replaces the shell's everywhere else
+            return os.path.basename(os.readlink(b"/proc/%d/exe" % self.pid)) in _SHELLS
+        return False
 
     def receives_ctrl_c(self) -> bool:
         """Return whether Ctrl-C at our terminal interrupts the process."""
@@ -126,16 +135,23 @@ def _read_stat(pid: int) -> Process | None:
     return Process(pid, int(fields[1]), int(fields[2]), fields[19], ignored=int(fields[30]))
 
 
-def _run_ps() -> list[Process]:
+def _ps(*arguments: str) -> bytes:
     import subprocess
 
     try:  # in its own session, which Ctrl-C does not reach
-        listing = subprocess.run(
-            _PS, stdin=subprocess.DEVNULL, capture_output=True, start_new_session=True, check=False
-        )
+        return subprocess.run(
+            ["/bin/ps", *arguments],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            start_new_session=True,
+            check=False,
+        ).stdout
     except OSError:
-        return []
-    rows = (line.split(maxsplit=4) for line in listing.stdout.splitlines())
+        return b""
+
+
+def _run_ps() -> list[Process]:
+    rows = (line.split(maxsplit=4) for line in _ps("-A", *_COLUMNS).splitlines())
     return [
         Process(int(row[0]), int(row[1]), int(row[2]), row[4].strip())
         for row in rows

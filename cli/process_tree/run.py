@@ -1,9 +1,4 @@
-"""One run of a command under a lock: when to stop its processes, and when the lock can go.
-
-After a signal, the tree stops from the top down: a process gets SIGTERM once its parent has exited.
-A parent that handles the signal may still need its children, such as a pool's workers or a ``tee``.
-A lost lock leaves no time for that, so all processes get SIGTERM at once.
-"""
+"""One run of a command under a lock: when to stop its processes, and when the lock can go."""
 
 from __future__ import annotations
 
@@ -11,7 +6,7 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from math import inf
 from queue import Empty, SimpleQueue
@@ -19,6 +14,7 @@ from typing import Final, Literal
 
 from ...client.platforms import MAX_WAIT_SECONDS
 from ..output import stderr
+from .order import StopOrder
 from .tree import Member, Tree
 
 if sys.platform == "win32":
@@ -33,8 +29,6 @@ _MAX_POLL_LOAD: Final = 0.02
 """The share of time spent listing processes, which slows polling on a machine with many of them."""
 _MIN_POLL_SECONDS: Final = 0.01
 _MAX_POLL_SECONDS: Final = 2.0
-_LINGER_SECONDS: Final = 0.25
-"""The time that leftovers get to exit by themselves, such as a ``tee`` with its last lines."""
 _NOTICE_SECONDS: Final = 5.0
 _MAX_SHOWN_PROCESSES: Final = 10
 
@@ -60,10 +54,9 @@ class Run:
         """The processes at the last poll."""
         self._poll_seconds = _POLL_SECONDS
         self._at_ctrl_c: set[Member] = set()
-        self._at_stop: set[Member] | None = None
-        """The processes when stopping began. Later ones may be the programs of a cleanup."""
-        self._terminated: set[Member] = set()
-        self._terminate_all_at = self._kill_at = inf
+        self._order: StopOrder | None = None
+        """None until the tree is being stopped."""
+        self._kill_at = inf
         self._has_offered_kill = False
 
     def on_signal(self, number: int, _frame: object = None) -> None:
@@ -89,7 +82,7 @@ class Run:
                 self._step(self._poll_seconds)
             self._step(0)  # a signal that ended the command may still be queued
             was_interrupted = code != 0 and self._at_ctrl_c & self._members
-            if self._at_stop is not None or code < 0 or was_interrupted:
+            if self._order is not None or code < 0 or was_interrupted:
                 self._stop_leftovers()
         except BaseException:
             self._tree.kill()
@@ -117,17 +110,18 @@ class Run:
         if now >= self._kill_at:
             self.was_cut_short |= bool(self._members)
             self._tree.kill()
-        elif now >= self._terminate_all_at and self._at_stop:
-            self._terminate(self._at_stop & self._members)  # a shell defers its trap until then
+        elif self._order is not None:
+            has_exited = self._return_code is not None
+            due = self._order.due(self._members, now, has_command_exited=has_exited)
+            self._terminate(self._order.take(due, self._members, now))
 
     def _handle(self, event: int | Literal["lost", "exited"]) -> None:
         if event == "exited":
             return
         if event == "lost":
             self._kill_at = time.monotonic() + self._ttl_seconds
-            if self._begin_stopping():
-                self._tree.terminate_command()
-            self._terminate(self._at_stop or ())
+            members = set(self._tree.members())  # all at once, because the next holder is starting
+            self._terminate(self._stop_command().take(members, members, time.monotonic()))
         elif self._has_offered_kill and event in (signal.SIGINT, signal.SIGTERM):
             self._kill_at = 0.0
         elif event == signal.SIGINT:
@@ -136,43 +130,34 @@ class Run:
             self.was_signaled = True
             # A terminal also sends SIGHUP and SIGQUIT to the tree, so the work may be dead.
             self.was_cut_short |= event != signal.SIGTERM
-            if self._begin_stopping() or event == signal.SIGTERM:
-                self._tree.terminate_command()
+            if self._order is None or event == signal.SIGTERM:
+                self._stop_command()
 
-    def _begin_stopping(self) -> bool:
-        """Note the processes that have to stop. Return False if stopping has already begun."""
-        if self._at_stop is not None:
-            return False
-        self._at_stop = set(self._tree.members())
-        self._terminate_all_at = time.monotonic() + self._ttl_seconds
-        return True
+    def _stop_command(self) -> StopOrder:
+        """Send SIGTERM to the command, and return the order in which the others get it."""
+        if self._order is None:
+            members = set(self._tree.members())
+            interrupted = {each for each in members & self._at_ctrl_c if each.receives_ctrl_c()}
+            now = time.monotonic()
+            self._order = StopOrder(self._tree.pid, members, interrupted, now, self._ttl_seconds)
+        self._tree.terminate_command()
+        return self._order
 
-    def _terminate(self, members: Iterable[Member]) -> None:
-        """Send SIGTERM to each of these descendants of the command, unless it already had it."""
-        new = {each for each in members if each.pid != self._tree.pid} - self._terminated
-        if new:
-            self._terminated |= new
-            self.was_cut_short |= any(not each.ignores(signal.SIGTERM) for each in new)
-            self._tree.terminate(new)
+    def _terminate(self, descendants: set[Member]) -> None:
+        if descendants:
+            self.was_cut_short |= any(not each.ignores(signal.SIGTERM) for each in descendants)
+            self._tree.terminate(descendants)
 
     def _stop_leftovers(self) -> None:
         """Stop the processes that have outlived the command, and wait until they are gone."""
-        if self._begin_stopping():
-            self._tree.terminate_command()  # it is still running if its supervisor was killed
+        self._stop_command()  # it is still running if its supervisor was killed
         ended_at = time.monotonic()
         while not self._tree.is_gone():
             seconds = time.monotonic() - ended_at
-            pids = {each.pid for each in self._members}
-            if seconds >= _LINGER_SECONDS:
-                orphans = (each for each in self._members if each.parent not in pids)
-                self._terminate(each for each in orphans if not self._is_handling_ctrl_c(each))
             # A write can block, so it must not precede a pending kill
-            if pids and seconds >= _NOTICE_SECONDS and self._kill_at == inf:
-                self._offer_kill(pids)
+            if self._members and seconds >= _NOTICE_SECONDS and self._kill_at == inf:
+                self._offer_kill({each.pid for each in self._members})
             self._step(min(max(seconds / 10, _MIN_POLL_SECONDS), self._poll_seconds))
-
-    def _is_handling_ctrl_c(self, member: Member) -> bool:
-        return member in self._at_ctrl_c and member.receives_ctrl_c()
 
     def _offer_kill(self, pids: set[int]) -> None:
         if self._has_offered_kill:

@@ -21,6 +21,10 @@ class Member(Hashable, Protocol):
         """Return whether the process is known to ignore a signal."""
         ...
 
+    def is_shell(self) -> bool:
+        """Return whether the process is known to be a POSIX shell."""
+        ...
+
     def receives_ctrl_c(self) -> bool:
         """Return whether Ctrl-C at our terminal interrupts the process."""
         ...

@@ -60,6 +60,9 @@ class _Process:
     def ignores(self, number: int) -> bool:
         return False
 
+    def is_shell(self) -> bool:
+        return False
+
     def receives_ctrl_c(self) -> bool:
         return False  # unknown, but cmd.exe itself waits for the program that it runs
 

@@ -14,6 +14,7 @@ def test_an_orphan_that_ps_has_listed_is_terminated(monkeypatch):
         orphan = int(shell.stdout.readline())
         tree = descendants.Descendants(shell.pid, with_root=True)
         assert [each.pid for each in tree.find()] == [shell.pid, orphan]
+        assert tree.find()[0].is_shell()
     (found,) = tree.find()
     assert found.pid == orphan
     found.terminate()
