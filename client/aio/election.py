@@ -149,7 +149,7 @@ class AsyncElection:
                 await term.begin(partial(self._campaign_with_retries, value, ttl))
                 leadership = term.leadership
                 try:
-                    result = await term.run(partial(call, work, leadership))
+                    result = await term.run(partial(_work_as, leadership, work))
                     if not leadership.lost:
                         return cast("T", result)
                 except Exception:
@@ -408,3 +408,9 @@ class AsyncLeaderWatch:
             earlier._end()
         if self._closed:
             watch._end()
+
+
+async def _work_as(
+    leadership: AsyncLeadership, work: Callable[[AsyncLeadership], object]
+) -> object:
+    return await call(work, leadership)

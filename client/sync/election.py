@@ -150,7 +150,7 @@ class Election:
                 term.begin(partial(self._campaign_with_retries, value, ttl))
                 leadership = term.leadership
                 try:
-                    result = term.run(partial(call, work, leadership))
+                    result = term.run(partial(_work_as, leadership, work))
                     if not leadership.lost:
                         return cast("T", result)
                 except Exception:
@@ -409,3 +409,7 @@ class LeaderWatch:
             earlier._end()
         if self._closed:
             watch._end()
+
+
+def _work_as(leadership: Leadership, work: Callable[[Leadership], object]) -> object:
+    return call(work, leadership)
