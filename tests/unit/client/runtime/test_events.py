@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import structlog
 
-from etcd_pinwheel.client.errors import CallError, NoSpace, Code
+from etcd_pinwheel.client.errors import CallError, Code, NoSpace
 from etcd_pinwheel.client.runtime import events
 from tests.support.cli.untrusted_text import ESCAPED, UNTRUSTED, assert_safe
 
