@@ -81,6 +81,7 @@ def test_a_command_that_handles_sigterm_keeps_its_children(scripts):
 
 
 @pytest.mark.timing
+@pytest.mark.slow
 def test_a_child_that_defers_a_trap_is_stopped_after_one_ttl(scripts):
     holder = scripts.start(f"trap 'exit 3' TERM; {BACKUP}", ttl=3)
     child = scripts.process("child")
@@ -89,6 +90,7 @@ def test_a_child_that_defers_a_trap_is_stopped_after_one_ttl(scripts):
 
 
 @pytest.mark.timing
+@pytest.mark.slow
 def test_a_cleanup_that_outlasts_the_ttl_finishes_under_the_lock(scripts):
     """The outer shell dies at once. The inner one runs a program in its trap."""
     (scripts.directory / "inner").write_text(f"""{PRELUDE}
@@ -160,6 +162,7 @@ def test_ctrl_c_stops_the_background_child_of_a_script_that_then_fails(scripts, 
     assert is_running(child) == (code == 0)
 
 
+@pytest.mark.slow
 def test_a_child_finishes_its_own_cleanup_after_ctrl_c(scripts):
     (scripts.directory / "child.py").write_text(
         "import os, pathlib, signal, time\n"
@@ -185,6 +188,7 @@ def test_the_children_of_a_killed_command_are_stopped(scripts):
     assert scripts.finish(holder, child) == 128 + SIGKILL
 
 
+@pytest.mark.slow
 def test_a_daemon_outlives_a_successful_command_that_survived_ctrl_c(scripts):
     script = """
     trap 'touch interrupted' INT; note shell $$; until read _ < gate; do :; done

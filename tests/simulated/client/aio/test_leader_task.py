@@ -8,6 +8,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from etcd_pinwheel import InvalidArgument, PermissionDenied, put
+from tests.support.effort import scaled
 from tests.support.faults.simulated import PROMPT, now, outage, simulated, until
 
 pytestmark = simulated(size=1)
@@ -23,7 +24,7 @@ def logged(cluster, name):
     return [event.fields for event in cluster.timeline if event.name == name]
 
 
-@pytest.mark.etcd_simulation(size=3, seeds=2, deadline_seconds=600)
+@pytest.mark.etcd_simulation(size=3, seeds=scaled(1, 5), deadline_seconds=600)
 async def test_a_function_that_calls_etcd_leads_again_after_each_outage(cluster, connect, direct):
     def start(etcd):
         async def sweep(leadership):
