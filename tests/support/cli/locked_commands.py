@@ -1,6 +1,7 @@
 """Shell scripts that run under ``pinwheel lock`` or ``once``, and the processes that they start."""
 
 import os
+import signal
 import subprocess
 import sys
 from contextlib import ExitStack, suppress
@@ -90,4 +91,9 @@ def _kill(process):
 @pytest.fixture
 def scripts(tmp_path, etcd_member, etcd_client):
     with ExitStack() as cleanup:
+        # Under `&` or nohup, pytest ignores these. Its children inherit that, but not a handler.
+        for number in (signal.SIGHUP, signal.SIGQUIT):
+            if signal.getsignal(number) == signal.SIG_IGN:
+                signal.signal(number, lambda *_: None)
+                cleanup.callback(signal.signal, number, signal.SIG_IGN)
         yield Scripts(tmp_path, etcd_member.endpoint, etcd_client, cleanup)
