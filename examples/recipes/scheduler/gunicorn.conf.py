@@ -14,6 +14,6 @@ def post_worker_init(worker: Any) -> None:
 
 
 def worker_exit(server: Any, worker: Any) -> None:
-    if hasattr(worker, "scheduler"):  # gunicorn also calls this for a worker that failed to start
+    if hasattr(worker, "scheduler"):  # the worker may have failed to start
         worker.scheduler.close()
         worker.etcd.close()
