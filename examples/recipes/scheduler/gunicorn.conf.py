@@ -1,4 +1,4 @@
-"""A scheduler beside any WSGI application. Run ``gunicorn --workers 4 shop:app`` here."""
+"""A scheduler for any WSGI application. Run ``gunicorn --workers 4 shop:app`` here."""
 
 from functools import partial
 from typing import Any
