@@ -11,23 +11,18 @@ from __future__ import annotations
 
 import os
 import re
-import sys
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field, fields
 from ipaddress import ip_address
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
-from .. import environment
+from .. import environment, isolation
 from ..balancers.pickling import accepts_older_pickles
 from .arguments import is_text
 from .errors import ConfigError
 
-if TYPE_CHECKING:
-    from ..isolation import Isolation
-
 DEFAULT_PORT: Final = 2379
-_ISOLATION_MODULE: Final = f"{__name__.rpartition('.client.')[0]}.isolation"
 
 PathLike: TypeAlias = str | os.PathLike[str]
 
@@ -287,18 +282,16 @@ def find_url(written: str, urls: Container[str]) -> str:
     url = normalize(written)
     if url not in urls and not _has_scheme(written):
         url = _with_tls(url)
-    if url not in urls and (isolation := active_isolation()) and isolation.url in urls:
-        return isolation.url
+    if url not in urls and (active := active_isolation()) and active.url in urls:
+        return active.url
     return url
 
 
-def active_isolation() -> Isolation | None:
+def active_isolation() -> isolation.Isolation | None:
     """Return the state of ``pytest --etcd-isolate``, or None if it does not apply to the caller."""
-    if _ISOLATION_MODULE not in sys.modules and "PINWHEEL_TEST_SERVER" not in os.environ:
-        return None  # spares applications the import
-    from ..isolation import active
-
-    return None if environment.current().is_simulated else active
+    if isolation.active is None or environment.current().is_simulated:
+        return None
+    return isolation.active
 
 
 def isolated_endpoints(
@@ -308,10 +301,10 @@ def isolated_endpoints(
 
     If there are none, return ``fallback``, or else the test server.
     """
-    if (isolation := active_isolation()) is None:
+    if (active := active_isolation()) is None:
         return endpoints
-    allowed = tuple(each for each in endpoints if isolation.allows(each.target))
-    return allowed or fallback or (Endpoint(isolation.url),)
+    allowed = tuple(each for each in endpoints if active.allows(each.target))
+    return allowed or fallback or (Endpoint(active.url),)
 
 
 def address_url(url: str, address: str) -> str:

@@ -20,6 +20,7 @@ HERE: Final = Path(__file__).resolve().parent
 HEAD: Final = (
     "# Generated from client/aio/{name}.py by client/regenerate.py: edit that file instead.\n"
 )
+TAIL: Final = "\n__generated__ = True  # for runtime/reentrancy.py\n"
 
 TOKENS: Final = {
     "AsyncServiceChannel": "ServiceChannel",
@@ -82,7 +83,7 @@ def generate() -> dict[str, str]:
         for name, made in _modules(root / "sync").items():
             for old, new in CODE.items():
                 made = made.replace(old, new)
-            made = HEAD.format(name=name) + _with_docs(made, classes)
+            made = HEAD.format(name=name) + _with_docs(made, classes) + TAIL
             (root / "sync" / f"{name}.py").write_text(made)
         _format(root / "sync")
         return _modules(root / "sync")

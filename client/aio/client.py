@@ -11,7 +11,7 @@ from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 
-from ... import environment
+from ... import environment, isolation
 from ...lazy import lazy_attributes
 from ...protos.etcdserverpb import LeaseRevokeRequest
 from ...protos.rpc import Reply as Response
@@ -86,14 +86,15 @@ class AsyncClient(AsyncNamespace):
             arguments["endpoints"] = endpoints
         self.config = resolve_config(config, arguments=arguments)
         """The client's settings. A view shows those of its client."""
-        if isolation := active_isolation():
+        if active := active_isolation():
             from ..redirection import redirect
 
-            self.config = redirect(self.config, isolation)
+            self.config = redirect(self.config, active)
         core, prefix = AsyncCore.of(self.config), self.config.namespace
         core.client = weakref.ref(self)
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
+        isolation.clients.add(self)
         environment.current().retain(self)
 
     @cached_property

@@ -28,7 +28,7 @@ from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import EtcdError, InvalidArgument
 from ..metadata import Metadata, override
 from ..runtime.clock import monotonic
-from ..runtime.flow import AttemptFailed, Flow
+from ..runtime.flow import AttemptFailed, Flow, enters_chain
 from ..telemetry.observer import Observer
 from ..tokens import reject_other_token, reject_second_token
 from .api import Interceptor, Proceed, chain
@@ -243,6 +243,7 @@ class Caller:
         retry: Retry = "safe",
         ambiguous_failures: list[AttemptError] | None = None,
     ) -> Flow[Result]: ...
+    @enters_chain
     def invoke(
         self,
         rpc: Rpc[Request, Reply],
@@ -290,6 +291,7 @@ class Caller:
             report_slow_call(self.observer, call, None)
         return response if then is None else then(response)
 
+    @enters_chain
     def at(
         self,
         endpoint: str,
@@ -353,6 +355,7 @@ class Caller:
 
     # Streams
 
+    @enters_chain
     def stream_token(
         self, rpc: Rpc[Any, Any], timeout: Duration | None = None, *, awaits_rotation: bool = True
     ) -> Flow[Token | None]:
@@ -362,6 +365,7 @@ class Caller:
         call = self._new_call(rpc, None, timeout)
         return (yield from self._auth.wait_for_token(call, awaits_rotation=awaits_rotation))
 
+    @enters_chain
     def pick_for_stream(
         self, rpc: Rpc[Any, Any], timeout: Duration | None = None, *, tried: Sequence[str] = ()
     ) -> Flow[Subchannel]:

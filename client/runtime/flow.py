@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Mapping
 from traceback import walk_tb
+from types import CodeType
 from typing import Any, Final, NamedTuple, NoReturn, Protocol, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
@@ -29,6 +30,7 @@ from .shared_work import Latch
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
+Function = TypeVar("Function", bound=Callable[..., Any])
 
 DEADLINE_TEXT: Final = "Deadline Exceeded"
 """gRPC's message for a call whose deadline has passed."""
@@ -43,7 +45,7 @@ REQUIRE_LEADER: Final[Metadata] = (("hasleader", "true"),)
 CLOSED_BEFORE_SEND: Final = "the connection was closed before the call was sent"
 CLOSED_UNDER_STREAM: Final = "the connection was closed under an open stream"
 
-_CHAIN_PACKAGE: Final = f"{__name__.rsplit('.', 2)[0]}.interceptors."
+_chain_entries: Final[set[CodeType]] = set()
 
 
 class Stub(Protocol):
@@ -243,6 +245,12 @@ def noting_endpoints(flow: Flow[T], rpc: Rpc[Any, Any], urls: list[str]) -> Flow
     return wrap_steps(flow, execute)
 
 
+def enters_chain(function: Function) -> Function:
+    """Mark a flow that passes a finished request to the interceptors or the balancer."""
+    _chain_entries.add(function.__code__)
+    return function
+
+
 def raise_from_first_step(error: Exception) -> NoReturn:
     """Re-raise a TypeError or ValueError that a flow raised before its first step.
 
@@ -250,7 +258,7 @@ def raise_from_first_step(error: Exception) -> NoReturn:
     in the interceptor chain, it comes from an interceptor or a balancer and must keep its type.
     """
     for frame, _ in walk_tb(error.__traceback__):
-        if frame.f_globals.get("__name__", "").startswith(_CHAIN_PACKAGE):
+        if frame.f_code in _chain_entries:
             raise error
     raise_as_misuse(error)
 

@@ -47,6 +47,8 @@ from .threads import ClientThread, allows_daemon_threads
 P = ParamSpec("P")
 T = TypeVar("T")
 
+__plumbing__ = True  # left out of the stacks in a simulation's failure report
+
 SIGNAL_POLL_SECONDS: Final = 0.2
 """The interval between checks for a signal that arrived just before the main thread blocked."""
 

@@ -11,7 +11,7 @@ about to read. Three rules prevent a deadlock:
 
 Application code also runs inside the client when it wraps a public method, as a tracing decorator,
 a mock or a subclass does. That is no re-entrancy. Public methods call each other only in the
-generated modules of ``client.sync``, where the only locks are conditions (waiting.py).
+modules that regenerate.py marks as ``__generated__``, whose only locks are conditions (waiting.py).
 
 At interpreter shutdown, the other threads stop wherever they are, possibly holding a lock. Calls
 that start after that point also use separate connections.
@@ -28,7 +28,7 @@ from types import CodeType, FrameType
 from typing import Any, Final, TypeVar
 from weakref import WeakKeyDictionary
 
-from ... import environment
+from ... import balancers, client, environment, http2, protos
 from ..errors import InvalidArgument
 from . import forks
 from .daemon import Daemon
@@ -36,6 +36,8 @@ from .log_queue import Report, Reports
 
 T = TypeVar("T")
 Code = TypeVar("Code", bound=Callable[..., Any])
+
+__plumbing__ = True  # left out of the stacks in a simulation's failure report
 
 MAX_DEPTH: Final = 3
 """The number of extra connection sets, which limits how deeply calls can nest."""
@@ -56,10 +58,7 @@ and any of them may hold a lock on the existing connections."""
 threads: Final[dict[int, int]] = {}
 """The nesting depth of each thread that is currently inside the client, by thread ID."""
 
-_PACKAGE: Final = __name__.partition(".")[0]
-_OWN: Final = tuple(f"{_PACKAGE}.{name}" for name in ("client", "balancers", "http2", "protos"))
-_PUBLIC: Final = f"{_PACKAGE}.client.sync."
-_DRIVERS: Final = f"{_PACKAGE}.client.sync.drivers."
+_OWN: Final = tuple(package.__name__ for package in (balancers, client, http2, protos))
 _TRANSPARENT_MODULES: Final = frozenset({"contextlib", "functools"})
 """Modules through which the client calls itself."""
 _entries: Final[set[CodeType]] = set()
@@ -139,8 +138,9 @@ def is_interrupted(frame: FrameType | None) -> bool:
             if frame.f_code in _reentrancy_safe:
                 return False
             if is_application:
-                is_public = name.startswith(_PUBLIC) and not name.startswith(_DRIVERS)
-                has_interrupted |= not is_public or here.conditions > 0
+                is_public = "__generated__" in frame.f_globals
+                if not is_public or here.conditions > 0:
+                    has_interrupted = True
                 is_application = False
             if frame.f_code in _entries:
                 return has_interrupted

@@ -9,28 +9,30 @@ from __future__ import annotations
 
 import sys
 from importlib import import_module
-from types import SimpleNamespace
+from types import ModuleType, SimpleNamespace
 from typing import Any, Final
 
-_MODULES: Final = (
+_names: Final = [
     "copyreg",  # for copy.copy
     "base64",  # for JWTs
     "json",
     "encodings.idna",  # for host names
     "encodings.utf_16_le",  # for password files from PowerShell
-    "..stored_json",
-    "..interceptors.exactly_once",
-)
-_MODULES_IF_LOADED: Final = (f"{__name__.rsplit('.', 2)[0]}.transport.http2.tls",)
-
+]
 _saved: Final[dict[str, Any]] = {}
 
 
-def save_modules() -> None:
-    """Load the modules while that is still possible. Raises ImportError and OSError."""
-    loaded = [name for name in _MODULES_IF_LOADED if name in sys.modules]
-    for name in (*loaded, *_MODULES):
-        module = import_module(name, __package__)
+def keep_importable(name: str) -> None:
+    """Save the module with this ``__name__`` too. It suits a module that few clients load."""
+    _names.append(name)
+
+
+def save_modules(*loaded: ModuleType) -> None:
+    """Save these modules, and load the others while that is possible.
+
+    Raises ImportError and OSError.
+    """
+    for module in (*loaded, *map(import_module, _names)):
         # Python clears the globals of a module that stays alive, possibly before the finalizer
         _saved[module.__name__] = SimpleNamespace(**vars(module))
 

@@ -3,3 +3,5 @@
 
 Start reading at client.py. Code that differs between asyncio and threads is in drivers/.
 """
+
+__generated__ = True  # for runtime/reentrancy.py

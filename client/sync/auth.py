@@ -273,3 +273,6 @@ class Auth(ServiceBase[SyncCore]):
             from_key=from_key,
             timeout=timeout,
         )
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -237,3 +237,6 @@ class Bulk(Configurable[SyncCore]):
             timeout=timeout,
         )
         return run(core, bulk, progress)
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -86,3 +86,6 @@ def _collect(bulk: BulkOperation[Any], sender: SyncBatchSender) -> None:
 def _stop(bulk: BulkOperation[Any], sender: SyncBatchSender) -> None:
     sender.stop()
     _collect(bulk, sender)
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -452,3 +452,6 @@ def acquire_timeout_error(
     error = WaitTimedOut(text)
     error.holder = holder
     return error
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -116,3 +116,6 @@ class ClaimKey(ReservedKey):
     def _on_freed(self) -> None:
         if self._sweeper is not None and self._unconfirmed is not None:
             self._sweeper.expect_late_write(self.lease, self._full_name, self._unconfirmed)
+
+
+__generated__ = True  # for runtime/reentrancy.py

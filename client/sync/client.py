@@ -12,7 +12,7 @@ from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 
-from ... import environment
+from ... import environment, isolation
 from ...lazy import lazy_attributes
 from ...protos.etcdserverpb import LeaseRevokeRequest
 from ...protos.rpc import Reply as Response
@@ -87,14 +87,15 @@ class Client(Namespace):
             arguments["endpoints"] = endpoints
         self.config = resolve_config(config, arguments=arguments)
         """The client's settings. A view shows those of its client."""
-        if isolation := active_isolation():
+        if active := active_isolation():
             from ..redirection import redirect
 
-            self.config = redirect(self.config, isolation)
+            self.config = redirect(self.config, active)
         core, prefix = SyncCore.of(self.config), self.config.namespace
         core.client = weakref.ref(self)
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
+        isolation.clients.add(self)
         environment.current().retain(self)
 
     @cached_property
@@ -509,3 +510,5 @@ class Client(Namespace):
 
 
 _clients = forks.reset_in_child(Client._reset_after_fork)
+
+__generated__ = True  # for runtime/reentrancy.py

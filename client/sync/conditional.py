@@ -114,3 +114,6 @@ class ConditionalWrites(Configurable[SyncCore]):
             retry=retry,
             timeout=timeout,
         )
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -413,3 +413,6 @@ class LeaderWatch:
 
 def _work_as(leadership: Leadership, work: Callable[[Leadership], object]) -> object:
     return call(work, leadership)
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -95,3 +95,6 @@ class KeyDeletion:
             found = self._core.run(range_(self._core.caller.internal(), self._own.key))
         exists = found.kvs and found[0].create_revision == self._own.create_revision
         return found.revision if exists else 0
+
+
+__generated__ = True  # for runtime/reentrancy.py

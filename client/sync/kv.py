@@ -626,3 +626,6 @@ class KV(Bulk, ConditionalWrites):
 
         core = self._core
         return lazy.Lease(core, lease(core.caller, ttl, id=id, timeout=timeout))
+
+
+__generated__ = True  # for runtime/reentrancy.py

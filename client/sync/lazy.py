@@ -95,3 +95,5 @@ else:
             "ChannelCredentials": "grpc",
         },
     )
+
+__generated__ = True  # for runtime/reentrancy.py

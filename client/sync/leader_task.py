@@ -239,3 +239,6 @@ class LeaderTask:
         self._work_error = events.describe(error)
         self._observer.leader_task_failed(self._name, "work")
         events.leader_work_failed(self._name, error)
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -492,3 +492,6 @@ class Leases(ServiceBase[SyncCore]):
                 machine, LEASE_LEASE_KEEP_ALIVE, allowed_seconds, renewal.attempts
             )
         return renewed_ttl(renewal)
+
+
+__generated__ = True  # for runtime/reentrancy.py

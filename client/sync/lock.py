@@ -362,3 +362,6 @@ def read_holder(core: SyncCore, prefix: bytes, timeout: Duration | None) -> KeyV
     )
     found = core.run(oldest)
     return found.kvs[0] if found.kvs else None
+
+
+__generated__ = True  # for runtime/reentrancy.py

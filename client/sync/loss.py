@@ -92,3 +92,6 @@ class LossSignal:
         self._is_notified = True
         if self.reason in LOSS_CAUSES:
             call_all(self._callbacks, self.reason)
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -230,3 +230,6 @@ class Maintenance(ServiceBase[SyncCore]):
             ConnectionLost: The stream broke during the download.
         """
         return snapshot.verified_chunks(self._core, endpoint, timeout)
+
+
+__generated__ = True  # for runtime/reentrancy.py

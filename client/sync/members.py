@@ -127,3 +127,6 @@ class Members(ServiceBase[SyncCore]):
             Refused: A URL is already in use.
         """
         return self._core.execute(members.update, member, peer_urls, timeout=timeout)
+
+
+__generated__ = True  # for runtime/reentrancy.py

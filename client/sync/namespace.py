@@ -530,3 +530,6 @@ def _identity(value: KeyLike | None) -> bytes:
     if value is None:
         return environment.current().process_name().encode()
     return to_bytes(value, "value")
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -124,3 +124,6 @@ def _pop(waiting: deque[T]) -> T | None:
         return waiting.popleft()
     except IndexError:
         return None
+
+
+__generated__ = True  # for runtime/reentrancy.py

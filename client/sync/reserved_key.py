@@ -161,3 +161,6 @@ class ReservedKey:
 
     def _commit(self, txn: Txn, timeout: Duration | None = None) -> TxnResult:
         return self._core.run(commit_until_known(self._core.caller, txn, timeout))
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -64,3 +64,6 @@ def verified_chunks(
         for blob in blobs:
             yield blob
     receiver.finish()
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -233,3 +233,6 @@ class Sweeper:
                 return RETRY_SECONDS
             events.recipe_failing(f"cleanup of claims on lease {check.lease.id:x}", str(error))
         return None
+
+
+__generated__ = True  # for runtime/reentrancy.py

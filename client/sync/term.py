@@ -151,3 +151,6 @@ class Term:
                 core.run(revoke_until_known(core.caller, lease_id, seconds))
             finally:
                 core.runtime.end()
+
+
+__generated__ = True  # for runtime/reentrancy.py

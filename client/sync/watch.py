@@ -292,3 +292,6 @@ class Batches:
         if batch is None:
             raise StopIteration
         return batch
+
+
+__generated__ = True  # for runtime/reentrancy.py

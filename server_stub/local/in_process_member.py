@@ -9,6 +9,7 @@ import threading
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final, Unpack
 
+from ... import server_stub
 from ..extras import how_to_install
 from .base_member import STOP_SECONDS, AnyMember, MemberSettings
 from .errors import LocalMemberError
@@ -22,7 +23,7 @@ GRACE_SECONDS: Final = 3.0
 """The time that in-flight requests get to finish after ``stop``, as in a server process."""
 
 
-_SERVER_LOGGER: Final = __name__.partition(".local.")[0]
+_SERVER_LOGGER: Final = server_stub.__name__
 # Keep warnings about peers that have not started yet off stderr, unless logging is configured.
 logging.getLogger(_SERVER_LOGGER).addHandler(logging.NullHandler())
 

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final, Self, Unpack
 
+from ... import server_stub
 from .. import system
 from ..extras import how_to_install
 from .base_member import STOP_SECONDS, AnyMember, MemberSettings
@@ -273,7 +274,7 @@ def _server_command() -> list[str]:
             "cannot start the bundled server as a subprocess of a frozen application;"
             " pass binary=, or use LocalCluster(size=1), which runs in this process"
         )
-    return [sys.executable, "-m", __name__.partition(".local.")[0]]
+    return [sys.executable, "-m", server_stub.__name__]
 
 
 def _is_etcd_variable(variable: str) -> bool:

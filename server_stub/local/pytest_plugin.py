@@ -22,13 +22,15 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from ... import server_stub
+
 if TYPE_CHECKING:
     from .base_member import AnyMember
     from .cluster import LocalCluster
 
 MARKER = "etcd_options"
 
-pytest_plugins = [f"{__name__.partition('.local.')[0]}.simulation.pytest_plugin"]
+pytest_plugins = [f"{server_stub.__name__}.simulation.pytest_plugin"]
 
 
 def pytest_configure(config: pytest.Config) -> None:

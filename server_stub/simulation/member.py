@@ -7,11 +7,10 @@ import logging
 import shutil
 from collections.abc import Sequence
 from functools import cache
-from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from ... import environment
+from ... import environment, server_stub
 from ..extras import how_to_install
 from ..local.base_member import READY_SECONDS, STOP_SECONDS
 from ..local.errors import LocalMemberError
@@ -355,13 +354,12 @@ class SimulatedMember(SimulatedHost):
 @cache
 def _load_server() -> None:
     """Import the server, and keep a killed member from logging while it releases its files."""
-    package = __name__.partition(".simulation.")[0]
     try:
-        import_module(f"{package}.process")
+        from .. import process as _  # noqa: F401
     except ModuleNotFoundError as error:
         raise LocalMemberError(f"{error}; {how_to_install(error)}") from error
     for name in list(logging.root.manager.loggerDict):
-        if name.startswith(package):
+        if name.startswith(server_stub.__name__):
             logging.getLogger(name).addFilter(_is_from_live_process)
 
 

@@ -27,7 +27,6 @@ _MAX_EVENTS: Final = {"fault": 12, "member": 6, "client": 12}
 _WIDTH: Final = 72
 """With pytest's prefix, this fits 80 columns."""
 _ENDPOINT: Final = re.compile(r"(?:http://)?(\d+\.\d+\.\d+\.\d+)(?::2379)?")
-_PLUMBING: Final = (".runtime.interrupts", ".runtime.reentrancy", ".simulation.threads")
 _LIBRARIES: Final = (__name__.partition(".")[0], "asyncio", "contextlib", "threading")
 
 
@@ -97,7 +96,7 @@ def _describe(name: str, process: Process, frames: Iterable[FrameType]) -> str:
     lines, awaited = [f"{name} on {process.name}{state}"], list[str]()
     for frame in frames:
         code = frame.f_code
-        if module_of(frame).endswith(_PLUMBING):
+        if "__plumbing__" in frame.f_globals:  # a module whose frames only wrap other calls
             continue
         if module_of(frame).partition(".")[0] in _LIBRARIES:
             awaited.append(code.co_qualname)

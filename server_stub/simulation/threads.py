@@ -25,6 +25,8 @@ from ...ordered_set import OrderedSet
 from .loop import Handle, Process, VirtualLoop
 from .watchdog import STUCK_SECONDS, Watchdog, raise_in
 
+__plumbing__ = True  # left out of the stacks in a simulation's failure report
+
 PREEMPTION_SECONDS: Final = (0.00001, 0.02)
 """The range of a preemption. The longest lets another thread complete several calls."""
 _LOCK_CHANCES: Final = (0.005, 0.02, 0.05)

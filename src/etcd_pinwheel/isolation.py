@@ -1,20 +1,21 @@
 """The state of ``pytest --etcd-isolate`` that clients and local servers share.
 
-Subprocesses inherit it through one environment variable, so their clients are isolated too. Outside
-of tests, the client does not import this module.
+Subprocesses inherit it through one environment variable, so their clients are isolated too.
 """
 
 from __future__ import annotations
 
 import os
 from contextlib import suppress
-from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote
-from weakref import WeakValueDictionary
+from weakref import WeakSet, WeakValueDictionary
 
 VARIABLE: Final = "PINWHEEL_TEST_SERVER"
 """Holds the arguments of :class:`Isolation`, separated by a space."""
+
+clients: Final[WeakSet[Any]] = WeakSet()
+"""All clients of this process, including those that were created before isolation began."""
 
 
 class Isolation:
@@ -27,7 +28,7 @@ class Isolation:
 
     def __init__(self, url: str, directory: str) -> None:
         self.url = url
-        self._directory = Path(directory)
+        self._directory = directory
         self.recipes: WeakValueDictionary[int, Any] = WeakValueDictionary()
         """The recipes that must follow a reset of the store, by ``id``. Mappings have no hash."""
         self.is_resetting = False
@@ -39,17 +40,18 @@ class Isolation:
     def allow(self, address: str) -> None:
         """Leave clients for an address alone, even after its server has stopped."""
         with suppress(FileNotFoundError):  # this process has outlived the test run
-            self._marker(address).touch()
+            os.close(os.open(self._marker(address), os.O_CREAT | os.O_WRONLY, 0o666))
 
     def restrict_proxy(self, address: str, target: str) -> None:
         """Withdraw a proxy's address, unless it leads to a server of the tests."""
         if not self.allows(target) and f"http://{target}" != self.url:
-            self._marker(address).unlink(missing_ok=True)
+            with suppress(FileNotFoundError):
+                os.remove(self._marker(address))
 
-    def _marker(self, address: str) -> Path:
+    def _marker(self, address: str) -> str:
         host, _, port = address.rpartition(":")
         name = f"127.0.0.1:{port}" if host == "localhost" else address
-        return self._directory / quote(name, safe="")
+        return os.path.join(self._directory, quote(name, safe=""))
 
 
 def _inherited() -> Isolation | None:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import atexit
-import sys
 import warnings
 from collections.abc import Generator, Iterator
 from functools import cache, partial
@@ -43,7 +42,8 @@ class Store:
 
     def end_layer(self, layer: int) -> None:
         """Make the recorded changes part of the state that each test starts with."""
-        held = [lease.id for client in _clients() for lease in list(client._core.leases)]
+        clients = list(isolation.clients)
+        held = [lease.id for client in clients for lease in list(client._core.leases)]
         self._call("end", layer=layer, held=held)
 
     def reset(self, dropped_layer: int | None = None) -> None:
@@ -129,7 +129,7 @@ class IsolationPlugin:
 @cache
 def _start() -> Store:
     """Start the test server of this process. Raises ``pytest.UsageError``."""
-    if early := [client for client in _clients() if not client._core.caller.channel.closed]:
+    if early := [each for each in list(isolation.clients) if not each._core.caller.channel.closed]:
         raise pytest.UsageError(
             f"--etcd-isolate cannot redirect {early[0]!r}, which was created before pytest read its"
             " options; import your application from conftest.py instead of from a plugin"
@@ -140,12 +140,6 @@ def _start() -> Store:
         raise pytest.UsageError(f"--etcd-isolate: {error}") from None
     atexit.register(server.close)  # runs after the handlers that the application registers later
     return Store(server)
-
-
-def _clients() -> list[Any]:
-    """Return this process's clients, without importing their modules."""
-    modules = [sys.modules.get(f"{__package__}.client.{api}.client") for api in ("sync", "aio")]
-    return [client for module in modules for client in getattr(module, "_clients", ())]
 
 
 def _loop_of(recipe: Any) -> asyncio.AbstractEventLoop | None:

@@ -153,7 +153,10 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             )
             with reusing_setups(endpoint_set):
                 self._reentrant_cores[reentrancy.SHUTDOWN_DEPTH + 1] = self.duplicate(config)
-            shutdown.save_modules()
+            from ... import stored_json
+            from ...interceptors import exactly_once
+
+            shutdown.save_modules(stored_json, exactly_once)
             for name in _UNARY_SERVICES:
                 getattr(lazy, name)
 

@@ -3,3 +3,5 @@
 
 # Recipes write with retry="exactly_once", and one that exists must not depend on a later import
 from ...interceptors import exactly_once as _  # noqa: F401
+
+__generated__ = True  # for runtime/reentrancy.py

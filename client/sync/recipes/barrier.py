@@ -283,3 +283,6 @@ class DoubleBarrier:
             listing = Txn().when(unchanged).then(put(self._list, json.dumps(names)))
             self._kv.commit(listing, retry="at_least_once")
         self._keys.sync()
+
+
+__generated__ = True  # for runtime/reentrancy.py

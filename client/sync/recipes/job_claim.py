@@ -392,3 +392,6 @@ class JobClaim:
     @property
     def _name(self) -> str:
         return self._keys.prefix.decode(errors="replace")
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -42,3 +42,6 @@ def _exists(kv: KV, keys: JobKeys, job_id: bytes, revision: int) -> bool:
     # Either an older release postponed the job, or the note has outlived the job.
     delayed = kv.range(keys.later, prefix=True, keys_only=True, revision=revision)
     return any(keys.id_of_delayed(job) == job_id for job in delayed)
+
+
+__generated__ = True  # for runtime/reentrancy.py

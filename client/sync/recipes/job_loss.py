@@ -81,3 +81,6 @@ class JobLoss(LeaseLoss):
     def _report(self, reason: LossReason) -> None:
         if not self._renewal.is_revoked_here:
             losses.lock_lost(self._observer, self._held.key, reason, self.cause)
+
+
+__generated__ = True  # for runtime/reentrancy.py

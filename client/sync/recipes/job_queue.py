@@ -451,3 +451,6 @@ class Job:
         if seconds is None:
             seconds = self._rules.seconds_after(taken.attempts)
         return self._keys.postpone(taken, environment.wall_time() + seconds) if seconds else None
+
+
+__generated__ = True  # for runtime/reentrancy.py

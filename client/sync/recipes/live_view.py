@@ -493,3 +493,6 @@ class Changes(Generic[V]):
         if change is None:
             raise StopIteration
         return change
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -55,3 +55,6 @@ class Mirror(LiveView[V]):
         """
         found: KeyValue | None = self._contents.kvs.get(key)
         return found
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -398,3 +398,6 @@ def read_page(
 
 def _late_write() -> WaitTimedOut:
     return WaitTimedOut("an earlier write was applied late")
+
+
+__generated__ = True  # for runtime/reentrancy.py

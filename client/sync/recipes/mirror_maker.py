@@ -513,3 +513,6 @@ class MirrorMaker:
         with self._condition:
             self._last_error = error
             self._condition.notify_all()
+
+
+__generated__ = True  # for runtime/reentrancy.py

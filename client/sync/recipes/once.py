@@ -91,3 +91,6 @@ def _retry_in_outage(core: SyncCore, what: str, request: Callable[[], T]) -> T:
             if not waits_out(error, what):
                 raise
         back_off(backoff.next_seconds(), lambda: core.caller.channel.closed)
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -71,3 +71,6 @@ class Party(LiveView[str]):
         if lease_id:
             self._own_key = f"{self._name}{lease_id:x}"
         return {f"{self._name}{lease_id:x}": self._value}
+
+
+__generated__ = True  # for runtime/reentrancy.py

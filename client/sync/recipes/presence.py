@@ -230,3 +230,6 @@ class Presence:
             self.last_error = error
             self.is_settled = error is None
             self._condition.notify_all()
+
+
+__generated__ = True  # for runtime/reentrancy.py

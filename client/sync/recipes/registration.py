@@ -322,3 +322,6 @@ class _RegisteredKeys(Presence):
             return left
         # Health may have expired during the write, and no later check would report a change.
         return math.inf if self._lease is None else 0.0
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -522,3 +522,6 @@ def _name(author: str | None) -> str:
         return environment.current().username()
     except (KeyError, OSError):  # a container without a user database
         return "unknown"
+
+
+__generated__ = True  # for runtime/reentrancy.py

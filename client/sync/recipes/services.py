@@ -222,3 +222,6 @@ class Services(LiveView[Instance]):
         except (OSError, TypeError, ValueError) as error:
             problem = f"cache file {cache_file.path} cannot be written: {error}"
             events.recipe_failing(self._description, problem)
+
+
+__generated__ = True  # for runtime/reentrancy.py

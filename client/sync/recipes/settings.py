@@ -580,3 +580,6 @@ class LiveSettings(Generic[M]):
             "labels": {str(name): str(value) for name, value in self._options.labels.items()},
         }
         return {f"{self._own.instances}{lease_id:x}": to_json(fields)}
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -276,3 +276,6 @@ class SharedCounter:
         except ValueError:
             text = f"counter {self.key!r} must hold an integer; got {value!r:.100}"
             raise InvalidArgument(text) from None
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -160,3 +160,6 @@ class WatchLoop:
         self.end()
         for worker in self._workers:
             worker.stop()
+
+
+__generated__ = True  # for runtime/reentrancy.py

@@ -9,7 +9,11 @@ from __future__ import annotations
 import ssl
 from typing import Final
 
+from ...runtime import shutdown
+
 _READ_BYTES: Final = 64 * 1024
+
+shutdown.keep_importable(__name__)
 
 
 class Tls:
