@@ -20,14 +20,15 @@ from setuptools.command.build_py import build_py
 ROOT = Path(__file__).parent
 SOURCE_DIRECTORIES = (
     "balancers",
+    "base",
     "benchmarks/failover",
+    "benchmarks/loadgen",
     "benchmarks/reporting",
     "cli",
     "client",
     "compat",
     "console",
     "http2",
-    "loadgen",
     "protos",
     "server_stub",
 )

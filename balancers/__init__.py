@@ -6,7 +6,7 @@ the random number generator.
 
 from typing import TYPE_CHECKING
 
-from ..lazy import lazy_attributes
+from ..base.lazy import lazy_attributes
 from .api import (
     Action,
     Balancer,

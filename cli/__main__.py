@@ -10,8 +10,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
+from ..base.extras import install
 from ..client.platforms import exit_by_sigint, prepare_standard_streams
-from ..extras import install
 
 _GC_THRESHOLD: Final = 100_000
 """More objects than a short command allocates, so that it exits before the first collection."""
@@ -46,7 +46,7 @@ def _print_crash(
     """Print an uncaught exception. Its message may quote untrusted text."""
     from traceback import format_exception
 
-    from ..escaping import escape_message
+    from ..base.text.escaping import escape_message
 
     report = "".join(format_exception(kind, error, traceback))
     print(escape_message(report.rstrip("\n")), file=sys.stderr)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from ..base.text.escaping import escape_line
 from ..client.errors import (
     CallError,
     ConfigError,
@@ -12,7 +13,6 @@ from ..client.errors import (
     Refused,
     WaitTimedOut,
 )
-from ..escaping import escape_line
 from ..protos.rpcs import AUTH_AUTHENTICATE
 
 ERROR: Final = 1

@@ -36,7 +36,7 @@ class Duration(_SecondsType):
     ) -> float:
         if isinstance(value, int | float):
             return float(value)
-        from ..go_syntax import duration
+        from ..base.text.go_syntax import duration
 
         try:
             seconds = duration(str(value))
@@ -317,7 +317,7 @@ def to_click_syntax(
 
 
 def _is_true(value: str, option: click.Option) -> bool:
-    from ..go_syntax import boolean
+    from ..base.text.go_syntax import boolean
 
     try:
         return boolean(value)

@@ -7,9 +7,9 @@ import unicodedata
 from collections.abc import Mapping
 from typing import Any, Final
 
+from ..base.text.escaping import escape_line
 from ..client.arguments import is_text
 from ..client.platforms import has_terminal
-from ..escaping import escape_line
 from .exits import BadArguments
 from .output import stderr
 from .standard_input import input_lines

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import BinaryIO
 
-from ..text_files import detect_encoding
+from ..base.text.text_files import detect_encoding
 from .exits import INVALID_INPUT, Failure
 
 

@@ -13,12 +13,12 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
+from ..base.text.pem_files import key_file
 from ..client.config import Config
 from ..client.endpoints import Endpoint, Tls, isolated_endpoints, tls_name
 from ..client.errors import ConfigError
 from ..client.runtime.thread_pool import threads
 from ..client.transport.certificates import read_certificates
-from ..pem_files import key_file
 from .exits import Failure
 
 

@@ -171,7 +171,7 @@ def _pinned_multi(random: Random, options: Mapping[str, Any]) -> Balancer:
 def _pinned_single(random: Random, options: Mapping[str, Any]) -> Balancer:
     _check_names("pinned_single", options, "dial_timeout_seconds")
     if isinstance(text := options.get("dial_timeout_seconds"), str):
-        from ..go_syntax import option_seconds
+        from ..base.text.go_syntax import option_seconds
 
         options = {"dial_timeout_seconds": option_seconds("dial_timeout_seconds", text)}
     return balancers.PinnedSingle(**options)

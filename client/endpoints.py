@@ -17,8 +17,8 @@ from ipaddress import ip_address
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
-from .. import environment, isolation
 from ..balancers.pickling import accepts_older_pickles
+from ..base import environment, isolation
 from .arguments import is_text
 from .errors import ConfigError
 

@@ -60,7 +60,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from ..escaping import escape_line
+from ..base.text.escaping import escape_line
 from ..protos.errors import Code
 
 if TYPE_CHECKING:

@@ -42,7 +42,7 @@ def _isolate(config: pytest.Config, *, has_flag: bool) -> None:
     plugins = config.pluginmanager
     if (has_flag or config.getini("etcd_isolate")) and not plugins.has_plugin(_ISOLATION_PLUGIN):
         # Loaded by name like any plugin, because it is a layer above the client and the server.
-        module = import_module("..isolation_plugin", __package__)
+        module = import_module("..testing.isolation_plugin", __package__)
         plugins.register(module.IsolationPlugin(), _ISOLATION_PLUGIN)
 
 

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from .. import isolation
-from ..isolation import Isolation
+from ..base import isolation
+from ..base.isolation import Isolation
 from .config import Config
 from .endpoints import EndpointLike, isolated_endpoints, parse_endpoints
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any, Final
 
-from ..nesting import TooDeep, check_depth
+from ..base.text.nesting import TooDeep, check_depth
 
 MAX_STORED_DEPTH: Final = 500
 """The maximum nesting of a job or a service registration.

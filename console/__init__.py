@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ..base.extras import install
 from ..client.errors import ConfigError
-from ..extras import install
 
 if TYPE_CHECKING:
     from .app import console as console

@@ -21,8 +21,8 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import BaseRoute, Route
 
+from ..base.text.escaping import escape_line
 from ..client.errors import InvalidArgument
-from ..escaping import escape_line
 from .errors import EXPECTED, error_json
 from .event_stream import EventStream
 from .fields import Fields, body_of

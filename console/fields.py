@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from starlette.requests import Request
 
+from ..base.text.nesting import parse_json
 from ..client.errors import InvalidArgument
-from ..nesting import parse_json
 
 _TYPE_NAMES: Final = {str: "a string", int: "an integer", dict: "an object", list: "an array"}
 

@@ -18,9 +18,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal, TypeAlias, get_args
 
+from ..base.text.nesting import parse_json
 from ..client.arguments import revision
 from ..client.platforms import replace_file, state_directory
-from ..nesting import parse_json
 
 Role: TypeAlias = Literal[
     "leads", "follows", "behind", "learns", "cut-off", "down", "removed", "unseen"

@@ -17,10 +17,10 @@ from ruamel.yaml import YAML, events
 from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.reader import ReaderError
 
+from ..base.text.nesting import MAX_DEPTH, TooDeep
+from ..base.text.yaml_tabs import TabScanner
 from ..client.errors import InvalidArgument
 from ..client.formats.suffixes import format_of
-from ..nesting import MAX_DEPTH, TooDeep
-from ..yaml_tabs import TabScanner
 from .fields import Fields
 from .view_context import ViewContext
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias
 
-from ..nesting import parse_json
+from ..base.text.nesting import parse_json
 from .masking import Masker
 
 SHOWN_BYTES: Final = 64 << 10

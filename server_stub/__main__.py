@@ -86,14 +86,14 @@ def _print(text: str) -> int:
 
 
 def _usage_error(error: Exception) -> int:
-    from ..escaping import escape_message
+    from ..base.text.escaping import escape_message
 
     print(f"{escape_message(str(error))}\nSee --help for the flags.", file=sys.stderr)
     return EXIT_USAGE
 
 
 def _print_version() -> int:
-    from .. import __version__
+    from ..base import __version__
     from .version import SERVER_VERSION
 
     release, _, _ = sys.version.partition(" ")

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import SplitResult
 
-from .. import environment
+from ..base import environment
 from .rate_limited_log import RateLimitedLog
 from .system import soft_limit, unix_family
 

@@ -8,7 +8,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import Any, Final
 
-from ..pem_files import Pem
+from ..base.text.pem_files import Pem
 
 
 class RevocationList:

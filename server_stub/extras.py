@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ..extras import install
+from ..base.extras import install
 
 _PACKAGE: Final = __name__.partition(".")[0]
 

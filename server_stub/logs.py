@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from logging.handlers import RotatingFileHandler
 from typing import Any, Final
 
-from ..escaping import escape_line, escape_message
+from ..base.text.escaping import escape_line, escape_message
 
 _LEVELS: Final = {
     "debug": logging.DEBUG,

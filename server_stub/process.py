@@ -12,7 +12,7 @@ import sys
 from contextlib import suppress
 from typing import Final
 
-from ..escaping import escape_line
+from ..base.text.escaping import escape_line
 from .apply.requests import UnknownRequest
 from .auth.jwt_tokens import TokenKeyError
 from .cluster.standalone import NotAMember

@@ -23,7 +23,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, Final, Literal
 
-from .. import environment
+from ..base import environment
 
 if TYPE_CHECKING:
     import psutil

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Self
 
-from ..pem_files import Pem, PemError, load_authorities, load_key_pair
+from ..base.text.pem_files import Pem, PemError, load_authorities, load_key_pair
 from .client_certificates import CallerRules, RevocationList
 from .config import PeerTlsSettings, TlsSettings
 from .self_signed import ensure_certificate

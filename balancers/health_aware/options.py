@@ -220,7 +220,7 @@ def _parsed(name: str, value: Any) -> Any:
     """Convert a duration that is written as text to seconds. Raises ValueError."""
     if name in _NOT_DURATIONS or not isinstance(value, str):
         return value
-    from ...go_syntax import option_seconds
+    from ...base.text.go_syntax import option_seconds
 
     return option_seconds(name, value)
 

@@ -13,7 +13,7 @@ from typing import Final
 
 from rich.console import Console
 
-from ...escaping import escape_message
+from ...base.text.escaping import escape_message
 from ...server_stub.faults import Kind
 from ...server_stub.simulation.capacity import Capacity
 from ..reporting import hardware

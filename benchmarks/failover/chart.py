@@ -19,7 +19,7 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 from matplotlib.text import Annotation
 
-from ...loadgen.stats import Call, longest_gap
+from ..loadgen.stats import Call, longest_gap
 from ..reporting import plots
 from ..reporting.plots import STEP_SECONDS
 from .comparison import cell, label_lines

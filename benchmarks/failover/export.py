@@ -10,9 +10,9 @@ from math import inf
 from pathlib import Path
 from typing import Any, Final
 
-from ... import __version__
+from ...base import __version__
 from ...client.config import without_secrets
-from ...loadgen.stats import figures, percentile_ms
+from ..loadgen.stats import figures, percentile_ms
 from ..reporting import hardware
 from .audit import audit_events, audit_writes
 from .comparison import measured

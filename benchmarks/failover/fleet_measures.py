@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from math import inf
 from typing import Final, TypeAlias
 
-from ...loadgen.stats import Call
+from ..loadgen.stats import Call
 from .measures import LEASES_LOST, Measure
 from .results import Outcome
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from math import inf
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from ...client.errors import EtcdError
 from ...server_stub.faults import (
     ALL,

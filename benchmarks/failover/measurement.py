@@ -12,9 +12,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from ... import environment
-from ...loadgen.stats import SLOW_SECONDS, Call
+from ...base import environment
 from ...server_stub.faults import Fault, Kind
+from ..loadgen.stats import SLOW_SECONDS, Call
 from .clients import ROUND_ROBIN, ClientSpec
 from .injector import Injector, select_members
 from .job import Job

@@ -11,7 +11,7 @@ from functools import partial
 from math import inf
 from typing import Final
 
-from ...loadgen.stats import SLOW_SECONDS, Call, figures, longest_gap, percentile_ms
+from ..loadgen.stats import SLOW_SECONDS, Call, figures, longest_gap, percentile_ms
 from .audit import audit_events, audit_writes
 from .recording import GET, PUT, SERIALIZABLE_GET
 from .results import BEFORE, Outcome

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from ...loadgen.stats import SLOW_SECONDS
+from ..loadgen.stats import SLOW_SECONDS
 from .audit import audit_events, audit_writes, violations
 from .measures import END_SECONDS, Measure, is_slow
 from .plan import Plan

@@ -14,7 +14,7 @@ from unittest import mock
 
 import structlog
 
-from ... import environment
+from ...base import environment
 from ...client.aio.client import AsyncClient
 from ...client.channel.endpoint_view import ConnectivityState
 from ...client.endpoints import address_url

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 from zlib import crc32
 
-from ...loadgen.stats import Call
+from ..loadgen.stats import Call
 
 if TYPE_CHECKING:
     from ...client.results import KeyValue

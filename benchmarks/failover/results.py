@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Final
 
-from ...loadgen.stats import Call
+from ..loadgen.stats import Call
 from .recording import Recording
 
 BEFORE, DURING, AFTER = "before", "during", "after"

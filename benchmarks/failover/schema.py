@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from ... import go_syntax
+from ...base.text import go_syntax
 from ...client.errors import ConfigError
 from ...server_stub.faults import FOLLOWER, MINORITY, ROLES, Fault, Kind
 from .scenario import Scenario, Via

@@ -11,7 +11,8 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import Final, TypeVar, cast
 
-from ... import InsecurePasswordWarning, environment
+from ...base import environment
+from ...client.channel.plain_password import InsecurePasswordWarning
 from ...server_stub.race import completes
 from ...server_stub.simulation.capacity import Capacity
 from ...server_stub.simulation.cluster import SimulatedCluster

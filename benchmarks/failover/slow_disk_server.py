@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from unittest import mock
 
-from ...environment import REAL
+from ...base.environment import REAL
 from ...server_stub import __main__ as server
 
 

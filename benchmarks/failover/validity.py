@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final
 
-from ...loadgen.stats import SLOW_SECONDS
 from ...server_stub.faults import Kind
+from ..loadgen.stats import SLOW_SECONDS
 from .recording import Recording
 from .results import Injection, Outcome, Results
 from .scenario import Scenario

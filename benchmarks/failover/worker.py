@@ -15,14 +15,14 @@ from functools import partial
 from traceback import format_exception
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from ...client.aio.client import AsyncClient
 from ...client.aio.lease import AsyncLease
 from ...client.aio.watch import AsyncWatch
 from ...client.config import Config
 from ...client.errors import EtcdError
 from ...client.results import Header
-from ...loadgen.open_loop import OpenLoop
+from ..loadgen.open_loop import OpenLoop
 from .job import DONE, READY, Job
 from .observe import EndpointStates, Sockets
 from .recording import (

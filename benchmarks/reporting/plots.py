@@ -18,7 +18,7 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
-from ...loadgen.stats import SLOW_SECONDS, Call
+from ..loadgen.stats import SLOW_SECONDS, Call
 
 INK, PALE, LINE, GROUND = "#0f172a", "#64748b", "#e2e8f0", "#f8fafc"
 BLUE, RED, ORANGE, TEAL, VIOLET = "#2563eb", "#dc2626", "#f59e0b", "#0d9488", "#7c3aed"

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ...escaping import escape_line, escape_message
+from ...base.text.escaping import escape_line, escape_message
 
 
 class EscapingFormatter(logging.Formatter):

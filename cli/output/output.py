@@ -11,9 +11,9 @@ from typing import IO, Any, Final
 
 from google.protobuf.message import Message
 
+from ...base.text.escaping import escape_json, escape_line, escape_text
 from ...client.keys import bytes_of, text_of
 from ...client.platforms import is_broken_pipe
-from ...escaping import escape_json, escape_line, escape_text
 from ...protos import etcdserverpb as pb
 from ..exits import BAD_FEATURE, Failure, ReaderGone
 from . import fields, go_json, simple

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import Final, Self
 
-from ...escaping import escape_line
+from ...base.text.escaping import escape_line
 
 _BAR_COLUMNS: Final = 30
 _UPDATE_INTERVAL_SECONDS: Final = 0.1

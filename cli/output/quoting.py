@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from ...base.text.escaping import escape_character, escape_line, escape_text
 from ...client.keys import bytes_of, text_of
-from ...escaping import escape_character, escape_line, escape_text
 
 _ESCAPES: Final = {
     '"': '\\"',

@@ -9,7 +9,7 @@ import os
 
 import click
 
-from ...escaping import escape_line, escape_message
+from ...base.text.escaping import escape_line, escape_message
 
 
 def notice(text: str = "") -> None:

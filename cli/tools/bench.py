@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
+from ...base.extras import install
 from ...client.errors import ConfigError
-from ...extras import install
 from ..exits import BadArguments, Failure
 from ..flags import FILE, LocalVerb, Verbs, completing, is_set_to_false, typed_connection_flags
 from ..local_policy import allow_local_import

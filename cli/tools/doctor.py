@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import click
 
-from ... import __version__
+from ...base import __version__
 from ...client.config import Config, resolve_config
 from ...client.config_sources.precedence import CONFIG_VARIABLE
 from ...client.doctor import client_settings, examine

@@ -11,8 +11,8 @@ from typing import Any, Final, TypeVar
 
 import click
 
+from ...base.text.escaping import shell_word
 from ...client.keys import bytes_of, prefix_end
-from ...escaping import shell_word
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..exits import BAD_FEATURE, ERROR, INVALID_INPUT, UNDECIDED, BadArguments, Failure

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from ...escaping import shell_assignment
+from ...base.text.escaping import shell_assignment
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..exits import BadArguments

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ...escaping import shell_word
+from ...base.text.escaping import shell_word
 from ..exits import BadArguments, Failure
 from ..server_code import server_code
 

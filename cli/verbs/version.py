@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from ... import __version__
+from ...base import __version__
 from ...server_stub.version import SERVER_VERSION
 from ..flags import LocalVerb
 

@@ -25,7 +25,7 @@ from functools import partial
 from types import TracebackType
 from typing import Final, Self
 
-from ... import environment
+from ...base import environment
 from ..arguments import Duration, Ttl, seconds
 from ..core.claim_checks import HeldKey
 from ..error_handler.backoff import BackoffSequence

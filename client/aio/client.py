@@ -11,8 +11,8 @@ from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 
-from ... import environment, isolation
-from ...lazy import lazy_attributes
+from ...base import environment, isolation
+from ...base.lazy import lazy_attributes
 from ...protos.etcdserverpb import LeaseRevokeRequest
 from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc

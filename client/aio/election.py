@@ -7,7 +7,7 @@ from functools import partial
 from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
-from ... import environment
+from ...base import environment
 from ..arguments import Duration, Ttl, wait_seconds
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import waits_out

@@ -12,7 +12,7 @@ from functools import partial
 from types import TracebackType
 from typing import Final, Protocol, Self
 
-from ... import environment
+from ...base import environment
 from ..error_handler.backoff import BackoffSequence
 from ..errors import ClientClosed, EtcdError, InvalidArgument
 from ..runtime import events

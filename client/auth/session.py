@@ -24,7 +24,7 @@ from enum import Enum, auto
 from math import inf
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from ..errors import Unauthenticated
 from ..runtime.flow import Stub
 from .token import Token

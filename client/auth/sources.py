@@ -108,7 +108,7 @@ Source: TypeAlias = Password | PreissuedToken
 
 def password_file_reader(path: PathLike) -> Callable[[], str]:
     """Return a function that reads a file's only line. Its ConfigError never quotes the file."""
-    from ...text_files import UndecodableText, decode_text
+    from ...base.text.text_files import UndecodableText, decode_text
 
     def invalid(problem: str) -> ConfigError:
         return ConfigError("password_file", f"{os.fspath(path)} {problem}")

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 from weakref import WeakSet
 
-from ... import environment
+from ...base import environment
 from ...http2.delivery import Delivery
 from ...protos.errors import INVALID_AUTH_TOKEN
 from ..runtime.flow import AttemptFailed, Metadata, Stub

@@ -12,7 +12,6 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from ... import environment
 from ...balancers import api
 from ...balancers.adapter import (
     as_request_aware,
@@ -24,6 +23,7 @@ from ...balancers.adapter import (
 from ...balancers.api import DoneInfo, Failure, PickInfo
 from ...balancers.budget import Budget
 from ...balancers.timing import OVERLOAD_SECONDS
+from ...base import environment
 from ..endpoints import Endpoint, configured_url
 from ..error_handler.hedge_policy import HedgePolicy
 from ..errors import ClientClosed, ClientForked

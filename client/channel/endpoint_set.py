@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Generic, TypeVar
 
-from ... import environment
+from ...base import environment
 from ..config import Config
 from ..endpoints import Endpoint, EndpointLike, isolated_endpoints, parse_endpoints
 from ..errors import ConfigError

@@ -29,7 +29,7 @@ from collections.abc import Callable
 from enum import Enum, auto
 
 from ...balancers.api import ResponseHeader
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from ..runtime import events
 from ..runtime.callbacks import call_back
 from ..runtime.dispatcher import Dispatcher

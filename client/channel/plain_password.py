@@ -5,7 +5,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Sequence
 
-from ... import environment
+from ...base import environment
 from ..runtime import events
 from ..runtime.stacklevel import caller_stacklevel
 

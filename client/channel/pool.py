@@ -26,7 +26,7 @@ from weakref import WeakMethod
 
 from ...balancers import api
 from ...balancers.budget import Budget
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from ...protos.rpcs import KV_TXN
 from ..endpoints import Endpoint
 from ..runtime import events

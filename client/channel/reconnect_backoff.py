@@ -6,7 +6,7 @@ import math
 from random import Random
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from ..error_handler.backoff import Backoff
 
 FIRST_BACKOFF_SECONDS: Final = 0.1

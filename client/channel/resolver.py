@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf
 
-from ... import environment
+from ...base import environment
 from ..endpoints import Endpoint
 from ..runtime.addresses import Address
 from ..runtime.dispatcher import Dispatcher

@@ -9,9 +9,9 @@ from io import StringIO
 from pathlib import Path
 from typing import Any, Final
 
-from ...extras import install
-from ...nesting import TooDeep, check_depth, parse_toml
-from ...text_files import UndecodableText, decode_text, paste_hint
+from ...base.extras import install
+from ...base.text.nesting import TooDeep, check_depth, parse_toml
+from ...base.text.text_files import UndecodableText, decode_text, paste_hint
 from ..errors import ConfigError
 from ..formats.suffixes import format_of
 

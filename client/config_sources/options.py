@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ... import environment
+from ...base import environment
 from ..balancing import BUILT_IN, BalancingPolicy, policy_of
 from ..errors import ConfigError
 from .schema import POLICY_TABLES, check_table

@@ -39,7 +39,7 @@ def parse_duration(text: str) -> float:
     """Parse a number of seconds, or a duration such as ``500ms``. Raises ValueError."""
     with suppress(ValueError):
         return float(text)  # spares most applications the import
-    from ...go_syntax import seconds
+    from ...base.text.go_syntax import seconds
 
     return seconds(text)
 
@@ -62,7 +62,7 @@ def _endpoints(text: str) -> Any:
     """Parse a JSON list. Any other text is a connection URL or has comma-separated addresses."""
     if not text.lstrip().startswith("[") or re.match(_IPV6_HOST, text):
         return text
-    from ...nesting import parse_json
+    from ...base.text.nesting import parse_json
 
     try:
         return parse_json(text)
@@ -74,7 +74,7 @@ def _endpoints(text: str) -> Any:
 def _options(text: str) -> dict[str, Any]:
     """Parse ``name=value,name=value``, or a JSON object for options that are lists or tables."""
     if text.lstrip().startswith("{"):
-        from ...nesting import parse_json
+        from ...base.text.nesting import parse_json
 
         try:
             return dict(parse_json(text))

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, TypeAlias
 
-from ... import environment
-from ...extras import install
+from ...base import environment
+from ...base.extras import install
 from ..endpoints import Endpoint
 from ..errors import ConfigError
 

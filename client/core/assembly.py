@@ -6,9 +6,9 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
-from ... import environment
 from ...balancers.adapter import balances_addresses
 from ...balancers.api import Balancer
+from ...base import environment
 from ..balancing import policy_of
 from ..channel.channel import Channel
 from ..channel.dns_name import has_dns_name

@@ -16,7 +16,7 @@ from functools import partial
 from math import inf
 from typing import Final, TypeAlias
 
-from ... import environment
+from ...base import environment
 from ...protos.etcdserverpb import RangeRequest, RequestOp, TxnRequest
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..error_handler.decision import Idempotency

@@ -10,8 +10,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, TypeAlias, TypeVar, cast
 from weakref import WeakSet, WeakValueDictionary
 
-from ... import environment
-from ...ordered_set import OrderedSet
+from ...base import environment
+from ...base.ordered_set import OrderedSet
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH

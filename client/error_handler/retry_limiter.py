@@ -5,7 +5,7 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from .backoff import Backoff
 
 FIRST_POLL_SECONDS: Final = 0.005

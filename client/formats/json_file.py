@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from ...extras import install
-from ...nesting import check_depth, parse_json
+from ...base.extras import install
+from ...base.text.nesting import check_depth, parse_json
 
 
 def read_json(text: str) -> Any:

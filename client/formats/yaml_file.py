@@ -19,8 +19,8 @@ from ruamel.yaml.nodes import Node, ScalarNode
 from ruamel.yaml.reader import Reader
 from ruamel.yaml.representer import RoundTripRepresenter
 
-from ...internals import require
-from ...yaml_tabs import TabScanner
+from ...base.internals import require
+from ...base.text.yaml_tabs import TabScanner
 from ..timestamps import with_text
 from .yaml_limits import BoundedComposer
 from .yaml_problems import explain_error

@@ -7,8 +7,8 @@ from typing import Any, Final
 from ruamel.yaml.composer import Composer
 from ruamel.yaml.events import AliasEvent, ScalarEvent
 
-from ...internals import require
-from ...nesting import MAX_DEPTH, TooDeep
+from ...base.internals import require
+from ...base.text.nesting import MAX_DEPTH, TooDeep
 from .limits import Expansion
 
 require("ruamel.yaml", Composer, "compose_node", "parser")

@@ -19,7 +19,7 @@ from typing import Any, Final
 from dynaconf import base, validator
 from dynaconf.utils import parse_conf
 
-from ...internals import require
+from ...base.internals import require
 from ..errors import SettingsError
 
 require("dynaconf", parse_conf, "Lazy", "converters", "parse_with_toml")

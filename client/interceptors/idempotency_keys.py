@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from ..config import EXACTLY_ONCE_PREFIX
 from ..metadata import Metadata
 from ..runtime.clock import clock_that_counts_sleep

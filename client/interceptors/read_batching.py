@@ -17,7 +17,7 @@ from functools import partial
 from math import frexp, inf
 from typing import Any, Final
 
-from ... import environment
+from ...base import environment
 from ...protos.errors import BY_TEXT, TOO_MANY_OPS, Code
 from ...protos.etcdserverpb import RangeResponse, TxnRequest
 from ...protos.rpcs import KV_RANGE, KV_TXN

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
-from ... import environment
+from ...base import environment
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.classification import AttemptError, advice, error_class
 from ..error_handler.retry_modes import is_temporary

@@ -33,8 +33,8 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, replace
 from typing import Final
 
-from ... import environment
-from ...nesting import parse_json
+from ...base import environment
+from ...base.text.nesting import parse_json
 from ..arguments import INT64_MAX, INT64_MIN, seconds, whole_number
 from ..keys import prefix_end
 from ..operations.compare import create_revision, mod_revision, value, version

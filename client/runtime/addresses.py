@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from itertools import chain, zip_longest
 from typing import Any, Final, TypeAlias
 
-from ... import environment
+from ...base import environment
 
 ATTEMPT_DELAY_SECONDS: Final = 0.25
 """The delay before the next address is tried in parallel (the Connection Attempt Delay)."""

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeAlias
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from .async_waiting import cleanup
 from .callbacks import report
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-from ... import environment
+from ...base import environment
 from . import addresses
 from .addresses import Address, interleaved
 from .threads import ClientThread, allows_daemon_threads

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from types import FrameType
 from typing import Final
 
-from ... import environment
+from ...base import environment
 
 WAKE_SECONDS: Final = 0.5
 """The interval at which an idle event loop wakes up to handle a pending signal.

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from . import uwsgi
 from .callbacks import report
 from .clock import monotonic

@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, ParamSpec
 
-from ... import environment
+from ...base import environment
 from . import reentrancy
 
 P = ParamSpec("P")

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from functools import partial
 from types import ModuleType
 
-from ... import environment
+from ...base import environment
 
 
 def sleep_aware_clock(platform: str, time: ModuleType) -> Callable[[], float]:

@@ -6,8 +6,8 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 
-from ... import environment
-from ...environment import Environment
+from ...base import environment
+from ...base.environment import Environment
 
 
 class Daemon(threading.Thread):

@@ -14,7 +14,7 @@ from math import inf
 from typing import Any, Final, Protocol, TypeVarTuple
 from weakref import WeakMethod
 
-from ... import environment
+from ...base import environment
 from ...protos.errors import Code
 from ..errors import ClientClosed
 from .flow import CLOSED_UNDER_STREAM, AttemptFailed, AwaitChange, Flow, Step, T

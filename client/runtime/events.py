@@ -18,9 +18,9 @@ from types import ModuleType
 from typing import Any, Final, TypeGuard
 from weakref import WeakKeyDictionary
 
-from ... import environment
 from ...balancers.api import Health
-from ...escaping import escape_line
+from ...base import environment
+from ...base.text.escaping import escape_line
 from ..endpoints import configured_url
 from ..errors import ConfigError, Corrupt, EtcdError, InvalidArgument, NoSpace
 from . import reentrancy

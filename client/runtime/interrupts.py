@@ -33,8 +33,8 @@ from inspect import GEN_SUSPENDED, getgeneratorstate
 from types import FrameType
 from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 
-from ... import environment
-from ...environment import Environment
+from ...base import environment
+from ...base.environment import Environment
 from ..errors import InvalidArgument
 from ..platforms import MAX_WAIT_SECONDS
 from . import forks, reentrancy

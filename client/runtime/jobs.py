@@ -10,7 +10,7 @@ from contextvars import copy_context
 from functools import partial
 from typing import Any, Final, ParamSpec, TypeVar
 
-from ... import environment
+from ...base import environment
 from . import reentrancy
 
 P = ParamSpec("P")

@@ -28,7 +28,8 @@ from types import CodeType, FrameType
 from typing import Any, Final, TypeVar
 from weakref import WeakKeyDictionary
 
-from ... import balancers, client, environment, http2, protos
+from ... import balancers, client, http2, protos
+from ...base import environment
 from ..errors import InvalidArgument
 from . import forks
 from .daemon import Daemon

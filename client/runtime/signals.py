@@ -6,7 +6,7 @@ import signal
 from collections.abc import Callable
 from types import FrameType
 
-from ... import environment
+from ...base import environment
 
 
 def close_on_signal(close: Callable[[], None], number: int) -> None:

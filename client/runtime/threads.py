@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from ...environment import Environment
+from ...base.environment import Environment
 from ..errors import InvalidArgument
 from . import reentrancy
 from .clock import monotonic

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from ... import environment
+from ...base import environment
 from .callbacks import call_back
 from .clock import clock_that_counts_sleep
 from .interrupts import join

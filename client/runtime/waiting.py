@@ -18,7 +18,7 @@ from inspect import iscoroutine
 from types import TracebackType
 from typing import Any, ParamSpec, TypeVar
 
-from ... import environment
+from ...base import environment
 from .. import arguments
 from ..errors import InvalidArgument
 from . import callbacks, reentrancy

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, TypeAlias
 
-from ... import environment
+from ...base import environment
 from .callbacks import report
 from .jobs import locked
 

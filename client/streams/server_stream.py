@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from typing import Any, Final
 
-from ... import environment
+from ...base import environment
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..arguments import Duration

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Sized
 from typing import Final
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from .watcher import Watcher
 
 STREAM_BUFFER_BYTES: Final = 256 * 1024 * 1024

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar, Unpack, overload
 
-from ... import environment
+from ...base import environment
 from ..arguments import Duration, Ttl, flag, required_seconds, whole_number
 from ..endpoints import PathLike, active_isolation
 from ..error_handler.retry_modes import Retry

@@ -20,7 +20,7 @@ from functools import partial
 from types import TracebackType
 from typing import Self, TypeVar
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed, EtcdError
 from ..operations.lease import revoke_until_known
 from ..runtime.background import Background, Work

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from ...extras import install
+from ...base.extras import install
 from ..config import Config
 from ..errors import ConfigError
 

@@ -20,7 +20,7 @@ from opentelemetry import propagate, trace
 from opentelemetry.context import Context
 from opentelemetry.trace import Span, SpanKind, Status, StatusCode, TracerProvider
 
-from ... import __version__
+from ...base import __version__
 from ...protos.errors import Code
 from ..endpoints import normalize
 from ..errors import CallError, ConfigError

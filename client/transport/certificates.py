@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from ...pem_files import Pem, PemError, check_key_pair
+from ...base.text.pem_files import Pem, PemError, check_key_pair
 from ..endpoints import PathLike, Tls
 from ..errors import ConfigError
 

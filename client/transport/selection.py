@@ -6,7 +6,7 @@ import select
 import sys
 from typing import Any
 
-from ... import environment
+from ...base import environment
 from ..config import Config
 from ..errors import ConfigError
 from ..runtime.green_threads import has_eventlet

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import Any, Final, TypeAlias
 
-from ... import environment
+from ...base import environment
 from ...client import endpoints
 from ...client.endpoints import Tls
 from . import lazy_grpc as grpc

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...lazy import lazy_attributes
+from ...base.lazy import lazy_attributes
 
 if TYPE_CHECKING:
     from grpc import CallCredentials as CallCredentials

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, Self, TypeAlias
 
-from ... import environment
+from ...base import environment
 from ...client.arguments import plain_function, wait_seconds
 from ...client.errors import ClientClosed, Compacted, EtcdError, TimedOut, WaitTimedOut
 from ...client.runtime.clock import monotonic

@@ -25,7 +25,7 @@ from typing import Any, Final, TypeVar
 from google.protobuf.json_format import MessageToDict, ParseDict, ParseError
 from google.protobuf.message import Message
 
-from ... import environment
+from ...base import environment
 from ...http2 import grpc_wire
 from ...protos import rpcs
 from ...protos.errors import Code, Refusal, Refused

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from ...protos import rpcs
 from ...protos.errors import Code, Refusal, Refused
 from ...protos.etcdserverpb import (

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-from ... import environment
-from ...pem_files import Pem, PemError
+from ...base import environment
+from ...base.text.pem_files import Pem, PemError
 from ..config import JwtSettings
 from .user import User
 

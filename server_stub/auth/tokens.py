@@ -9,7 +9,7 @@ from collections import OrderedDict
 from string import ascii_letters
 from typing import Final, NamedTuple
 
-from ... import environment
+from ...base import environment
 
 PREFIX_LETTERS: Final = 16
 MAX_TOKENS: Final = 1_000_000

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
-from ...nesting import parse_json
+from ...base.text.nesting import parse_json
 from ...protos import etcdserverpb, raftpb
 from ..mvcc.backend import Backend, Bucket, Rows
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from ...text_files import UndecodableText, decode_text, paste_hint
+from ...base.text.text_files import UndecodableText, decode_text, paste_hint
 from .flag import Flag, FlagError, Support
 from .flags import BY_ANY_NAME, NO_DISCOVERY
 

@@ -7,7 +7,7 @@ from dataclasses import fields
 from pathlib import Path
 from typing import Any, Final
 
-from ...go_syntax import duration_text
+from ...base.text.go_syntax import duration_text
 from .security import JwtSettings, PeerTlsSettings, TlsSettings
 from .settings import Settings
 

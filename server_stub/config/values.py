@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Final, TypeVar
 from urllib.parse import SplitResult, urlsplit
 
-from ...go_syntax import boolean as boolean
-from ...go_syntax import duration as duration
-from ...nesting import parse_json
+from ...base.text.go_syntax import boolean as boolean
+from ...base.text.go_syntax import duration as duration
+from ...base.text.nesting import parse_json
 
 LOG_LEVELS: Final = ("debug", "info", "warn", "error", "dpanic", "panic", "fatal")
 _DEFAULT_QUOTA_BYTES: Final = 2 << 30

@@ -10,8 +10,8 @@ from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 from ruamel.yaml.nodes import MappingNode, Node, ScalarNode
 
-from ...nesting import MAX_DEPTH, TooDeep
-from ...yaml_tabs import TabScanner
+from ...base.text.nesting import MAX_DEPTH, TooDeep
+from ...base.text.yaml_tabs import TabScanner
 
 MAX_ALIASED_CHARACTERS: Final = 100_000
 """The maximum size of what all aliases in a document repeat. Each node counts as one character."""

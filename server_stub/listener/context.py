@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import Callable, Mapping
 from typing import Protocol
 
-from ... import environment
+from ...base import environment
+from ...base.ordered_set import OrderedSet
 from ...http2.deadlines import Deadlines
-from ...ordered_set import OrderedSet
 from ..api.call import ClientBytes, HttpHandler, Method
 from ..client_certificates import CallerRules
 from ..client_certificates import common_name as name_in

@@ -11,14 +11,14 @@ from typing import Any, Final, Protocol
 
 from google.protobuf.message import DecodeError
 
-from ... import environment
+from ...base import environment
+from ...base.ordered_set import OrderedSet
 from ...http2 import grpc_wire
 from ...http2.frames import ErrorCode
 from ...http2.header_blocks import encode
 from ...http2.outbox import Outbox
 from ...http2.server import ServerSide
 from ...http2.stream import Stream
-from ...ordered_set import OrderedSet
 from ...protos.errors import Code, Refusal, Refused
 from ..api.call import Call, Method, Pieces
 from ..light_tasks import LightTask

@@ -12,7 +12,7 @@ from typing import Final
 
 import h11
 
-from ... import environment
+from ...base import environment
 from ..api.call import HttpResponse
 from .context import ListenerContext, common_name, peer_name
 from .http_dispatch import (

@@ -7,13 +7,13 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
+from ...base.ordered_set import OrderedSet
 from ...http2 import frames
 from ...http2.connection import ConnectionFailed
 from ...http2.flood_limits import PingPolicy
 from ...http2.frames import ErrorCode
 from ...http2.server import Listener, ServerSide
 from ...http2.stream import Stream
-from ...ordered_set import OrderedSet
 from ...protos import errors
 from .context import ListenerContext, common_name, peer_name
 from .grpc_call import GrpcCall, ManyRequestsCall, OneRequestCall

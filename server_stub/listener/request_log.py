@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import Any, Final
 
-from ... import environment
+from ...base import environment
 from ...protos.rpc import Rpc
 from ..api.call import Call
 from ..rate_limited_log import RateLimitedLog

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final, Self, TypedDict, Unpack
 
-from ... import isolation
+from ...base import isolation
 from .calls import Login, MemberStatus, status_of
 from .certificates import ClientSettings
 from .errors import LocalMemberError

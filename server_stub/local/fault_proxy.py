@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Self
 
-from ... import isolation
+from ...base import isolation
 from .loop_thread import LoopThread
 from .ports import HOST
 from .proxy import Connection, Proxy, check_delay

@@ -9,7 +9,7 @@ from contextlib import ExitStack, suppress
 from random import SystemRandom
 from typing import Final
 
-from ... import isolation
+from ...base import isolation
 from ..system import CAN_RESERVE_PORTS, CAN_REUSE_ADDRESS, socket_error_text
 from .errors import LocalMemberError
 

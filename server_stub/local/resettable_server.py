@@ -18,7 +18,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from ... import isolation
+from ...base import isolation
 from ..extras import how_to_install
 from ..system import new_event_loop, raise_open_file_limit, spawn_options
 from .errors import LocalMemberError

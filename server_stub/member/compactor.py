@@ -6,7 +6,7 @@ import asyncio
 import logging
 from collections import deque
 
-from ... import environment
+from ...base import environment
 from ..latencies import COMPACTION_BOUNDS_MS, COMPACTION_PAUSE_BOUNDS_MS, Latencies
 from ..mvcc.compaction import Compaction
 from ..storage.backend import LmdbBackend

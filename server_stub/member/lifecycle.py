@@ -8,7 +8,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from ..config import Settings
 from ..peers import ClusterInfo, PeerLimits, fetch_cluster
 from ..race import completes

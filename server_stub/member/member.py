@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
-from ... import environment
+from ...base import environment
 from ..auth.jwt_tokens import SignedTokens
 from ..config import Settings
 from ..lease.clock import LeaseClock

@@ -21,8 +21,8 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from ... import environment
-from ...escaping import escape_line
+from ...base import environment
+from ...base.text.escaping import escape_line
 from ...protos import raftpb
 from ..bbolt.reader import BboltDamaged
 from ..cluster.membership import (

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from http import HTTPStatus
 
-from ...nesting import parse_json
+from ...base.text.nesting import parse_json
 from ..cluster.membership import members_from_json
 from ..version import release_of
 from .connection import PeerConnection, Request, Response

@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Coroutine
 from typing import Any
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from ..rate_limited_log import RateLimitedLog
 from . import legacy_protocol
 from .connection import PeerConnection

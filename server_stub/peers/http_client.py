@@ -14,7 +14,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from ...nesting import parse_json
+from ...base.text.nesting import parse_json
 from ...protos import errors
 from ...protos.errors import Refusal, Refused
 from ...protos.etcdserverpb import (

@@ -10,7 +10,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError, Message
 
-from ... import environment
+from ...base import environment
 from ...protos import errors
 from ...protos.errors import Refused
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse

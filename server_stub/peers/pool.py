@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from .connection import PeerConnection, Request, Response
 from .context import TransportContext
 from .receiver import PeerUnreachable

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from ..storage.directories import FILE_MODE
 from ..system import sync_directory
 

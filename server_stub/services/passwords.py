@@ -9,7 +9,7 @@ from concurrent.futures import Executor
 from functools import cached_property
 from typing import Final, TypeVar
 
-from ... import environment
+from ...base import environment
 from ...protos.errors import TOO_MANY_REQUESTS, Code, Refusal, Refused
 from ..auth.names import encode_name
 from ..auth.rules import MAX_PASSWORD_BYTES

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from ... import environment
+from ...base import environment
 from ...protos import raftpb
 from ...protos.errors import BAD_MEMBER_URLS, NOT_ENOUGH_STARTED, Refused
 from ..apply.membership import Membership

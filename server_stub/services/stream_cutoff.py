@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Any, Final
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from ...protos.errors import NO_LEADER, Refused
 from ..raft.messages import NO_MEMBER
 

@@ -8,7 +8,7 @@ from concurrent.futures import Executor, Future
 from functools import partial
 from typing import Any, Final
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from .loop import Handle, Process, VirtualLoop
 
 FSYNC_SECONDS: Final = (0.0005, 0.0015)

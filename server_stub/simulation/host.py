@@ -10,7 +10,7 @@ from contextvars import copy_context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar
 
-from ... import environment
+from ...base import environment
 from .blocking import ThreadFuture
 from .disk import Disk
 from .network_loop import NetworkLoop

@@ -19,9 +19,9 @@ from random import Random
 from typing import Any, Final, TypeVarTuple
 from weakref import WeakKeyDictionary
 
-from ... import environment
-from ...environment import Environment, SimulationError
-from ...ordered_set import OrderedSet
+from ...base import environment
+from ...base.environment import Environment, SimulationError
+from ...base.ordered_set import OrderedSet
 
 Ts = TypeVarTuple("Ts")
 

@@ -10,7 +10,8 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from ... import environment, server_stub
+from ... import server_stub
+from ...base import environment
 from ..extras import how_to_install
 from ..local.base_member import READY_SECONDS, STOP_SECONDS
 from ..local.errors import LocalMemberError

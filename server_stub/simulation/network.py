@@ -10,7 +10,7 @@ from collections.abc import Callable
 from ipaddress import IPv4Address, ip_address
 from typing import Any, Final, TypeAlias
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from .loop import VirtualLoop
 from .timeline import Timeline
 

@@ -11,7 +11,7 @@ from contextvars import copy_context
 from typing import Any, Final, NoReturn, TypeVar, TypeVarTuple
 from weakref import WeakKeyDictionary
 
-from ...environment import SimulationError
+from ...base.environment import SimulationError
 from .disk import Worker
 from .loop import VirtualLoop
 from .network import LOOPBACK, Network

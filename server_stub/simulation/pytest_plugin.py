@@ -246,7 +246,7 @@ class SimulatedTest:
 
 def _validate(item: pytest.Function) -> None:
     """Fail a test that cannot run in a simulation."""
-    from ...internals import require
+    from ...base.internals import require
 
     # pytest has no public way to list a test's fixture definitions, or to tear one down early.
     require("pytest", item, "_fixtureinfo", "_request")

@@ -19,7 +19,7 @@ from concurrent.futures import Future
 from types import FrameType
 from typing import Any, Final
 
-from ... import environment
+from ...base import environment
 from .loop import Task
 from .threads import Scheduler
 from .waits import await_chain, is_in_get, open_wait_of_task, open_wait_of_thread, package_of

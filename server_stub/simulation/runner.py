@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final, TypeVar, overload
 
-from ...environment import REAL, SimulationError
+from ...base.environment import REAL, SimulationError
 from .capacity import Capacity, check_capacity
 from .cluster import SimulatedCluster
 from .faults import inject_random_faults

@@ -14,7 +14,7 @@ from threading import get_native_id
 from types import CodeType
 from typing import Any, Final
 
-from ... import environment
+from ...base import environment
 from .blocking import ThreadFuture
 from .cluster import SimulatedCluster
 from .threads import SimulatedThread

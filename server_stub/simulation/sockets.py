@@ -12,7 +12,7 @@ from collections.abc import Callable
 from itertools import cycle
 from typing import Final, TypeAlias
 
-from ...ordered_set import OrderedSet
+from ...base.ordered_set import OrderedSet
 from .loop import Process
 from .network import LOOPBACK, SEND_BUFFER_BYTES, Network, Pipe
 

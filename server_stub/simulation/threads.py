@@ -19,9 +19,9 @@ from functools import partial
 from threading import get_ident
 from typing import Final, NoReturn
 
-from ... import environment
-from ...environment import SimulationError
-from ...ordered_set import OrderedSet
+from ...base import environment
+from ...base.environment import SimulationError
+from ...base.ordered_set import OrderedSet
 from .loop import Handle, Process, VirtualLoop
 from .watchdog import STUCK_SECONDS, Watchdog, raise_in
 

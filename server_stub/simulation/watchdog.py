@@ -15,7 +15,7 @@ from itertools import takewhile
 from types import FrameType
 from typing import Final
 
-from ...environment import SimulationError
+from ...base.environment import SimulationError
 
 STUCK_SECONDS: Final = 10.0
 _TICK_SECONDS: Final = 0.005

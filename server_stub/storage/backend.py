@@ -10,7 +10,7 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from ... import environment
+from ...base import environment
 from ..latencies import DEFRAGMENT_BOUNDS_SECONDS, Latencies
 from ..mvcc.backend import Bucket, Rows
 from .lmdb_file import BackendDamaged, BackendError, LmdbFile

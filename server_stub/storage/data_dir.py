@@ -22,7 +22,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final, Self
 
-from ...escaping import shell_word
+from ...base.text.escaping import shell_word
 from ..bbolt.pages import MAGIC
 from ..system import lock_directory, sync_directory
 from .directories import DIRECTORY_MODE, FILE_MODE

@@ -15,7 +15,7 @@ from typing import Any, BinaryIO, Final
 
 import lmdb
 
-from ... import environment
+from ...base import environment
 from ..mvcc.backend import Bucket, Rows
 from ..system import MAP_EXTENDS_FILE, allocate, lock_directory, move, sync_directory
 from .directories import DIRECTORY_MODE, FILE_MODE

@@ -14,7 +14,7 @@ import re
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
-from ... import environment
+from ...base import environment
 from ..system import O_BINARY, allocate, move, pwrite, sync_directory
 from .directories import FILE_MODE
 

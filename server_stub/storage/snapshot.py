@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from ... import environment
+from ...base import environment
 from ...protos import raftpb, snappb
 from ..system import move, sync_directory
 from .directories import DIRECTORY_MODE, FILE_MODE

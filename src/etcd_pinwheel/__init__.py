@@ -9,10 +9,9 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING
 
+from .base import __version__ as __version__
+from .base.lazy import lazy_attributes
 from .former_paths import FormerPaths
-from .lazy import lazy_attributes
-
-__version__ = "1.1.0.dev0"
 
 if TYPE_CHECKING:
     from .client.aio.client import AsyncClient as AsyncClient

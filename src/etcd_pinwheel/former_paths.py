@@ -2,7 +2,8 @@
 
 Editors insert such imports, and pickles contain them. A module in ``FORMER_HOMES`` is rebuilt on
 import from the modules that define its public names today, so that table has no targets to keep up
-to date. A module that moved as a whole is an alias of the module at its new path.
+to date. A module that moved as a whole is an alias of the module at its new path. Add a row only
+for a documented path, or for a module with a class that can be pickled.
 """
 
 from __future__ import annotations
@@ -53,8 +54,8 @@ MOVED_MODULES: Final = {
     "cli.tools.cluster.orders": "cli.tools.cluster.parsing",
     "cli.tools.console.shop.breakdowns": "cli.tools.console.shop.faults",
     "cli.tools.console.shop.goods": "cli.tools.console.shop.data",
-    "cli.tools.failover.figures": "loadgen.stats",
-    "cli.tools.failover.open_loop": "loadgen.open_loop",
+    "cli.tools.failover.figures": "benchmarks.loadgen.stats",
+    "cli.tools.failover.open_loop": "benchmarks.loadgen.open_loop",
     "client.aio.drivers.background": "client.runtime.async_background",
     "client.aio.drivers.signals": "client.runtime.async_signals",
     "client.aio.drivers.waiting": "client.runtime.async_waiting",
@@ -133,7 +134,13 @@ MOVED_MODULES: Final = {
     "console.standing": "console.member_state",
     "console.thinning": "console.downsampling",
     "console.troubles": "console.errors",
-    "protos.yaml_tabs": "yaml_tabs",
+    "environment": "base.environment",
+    "escaping": "base.text.escaping",
+    "lazy": "base.lazy",
+    "nesting": "base.text.nesting",
+    "ordered_set": "base.ordered_set",
+    "pem_files": "base.text.pem_files",
+    "protos.yaml_tabs": "base.text.yaml_tabs",
     "server_stub.accepting": "server_stub.acceptor",
     "server_stub.api.checks": "server_stub.api.validation",
     "server_stub.api.contest": "server_stub.api.wait_queue",
@@ -149,7 +156,7 @@ MOVED_MODULES: Final = {
     "server_stub.front.front": "server_stub.listener.listener",
     "server_stub.front.http_answer": "server_stub.listener.http_dispatch",
     "server_stub.front.refusals": "server_stub.listener.rejections",
-    "server_stub.go_syntax": "go_syntax",
+    "server_stub.go_syntax": "base.text.go_syntax",
     "server_stub.local.any_member": "server_stub.local.base_member",
     "server_stub.peers.answers": "server_stub.peers.http_handlers",
     "server_stub.peers.dialing": "server_stub.peers.dialer",
@@ -161,6 +168,7 @@ MOVED_MODULES: Final = {
     "server_stub.peers.snapshot_sending": "server_stub.peers.snapshot_sender",
     "server_stub.services.access": "server_stub.services.authentication",
     "server_stub.storage.exchange": "server_stub.storage.etcd_format",
+    "text_files": "base.text.text_files",
 }
 """The new path of each module that moved as a whole."""
 
@@ -171,6 +179,7 @@ MOVED_PACKAGES: Final = {
     "client.policies": "client.error_handler",
     "client.registry": "client.recipes.discovery",
     "client.settings": "client.recipes.configuration",
+    "loadgen": "benchmarks.loadgen",
     "protos.http2": "http2",
     "server_stub.front": "server_stub.listener",
 }
@@ -230,5 +239,5 @@ def _import(module: str) -> ModuleType:
 
 
 def _public(name: str) -> Any:
-    package = import_module(__package__)
+    package = import_module(".", __package__)
     return getattr(package, name, None) or getattr(_import("client.balancing"), name)

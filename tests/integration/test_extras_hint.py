@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from etcd_pinwheel.extras import install
+from etcd_pinwheel.base.extras import install
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import ast
 import re
 import sys
 
-from etcd_pinwheel import environment
+from etcd_pinwheel.base import environment
 from tests.support.paths import ROOT
 
 DIRECT_ACCESS = re.compile(

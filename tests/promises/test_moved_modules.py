@@ -20,9 +20,9 @@ def test_the_old_path_is_an_alias_of_the_new_one(old: str, new: str) -> None:
 def test_the_load_generator_is_importable_from_the_cli() -> None:
     from etcd_pinwheel.cli.tools.failover.figures import Call
     from etcd_pinwheel.cli.tools.failover.open_loop import OpenLoop
+    from etcd_pinwheel.loadgen import open_loop, stats
 
     from etcd_pinwheel.cli.tools.failover import figures
-    from etcd_pinwheel.loadgen import open_loop, stats
 
     assert (figures, Call, OpenLoop) == (stats, stats.Call, open_loop.OpenLoop)
 

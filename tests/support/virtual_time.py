@@ -4,7 +4,7 @@ import math
 from dataclasses import dataclass
 from threading import get_ident
 
-from etcd_pinwheel import environment
+from etcd_pinwheel.base import environment
 from etcd_pinwheel.server_stub.simulation.loop import VirtualLoop
 
 _open_loops = []

@@ -9,8 +9,8 @@ from typing import Any
 
 import psutil
 
+from etcd_pinwheel.base.environment import monotonic
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
-from etcd_pinwheel.environment import monotonic
 
 TIMEOUT_SECONDS = 30.0
 

@@ -11,8 +11,8 @@ from .paths import ROOT
 
 NOT_BUILT = shutil.ignore_patterns(".*", "__pycache__", "build", "results", "*.egg-info")
 SOURCE_DIRECTORIES = (
-    *("balancers", "benchmarks/failover", "benchmarks/reporting", "cli", "client", "compat"),
-    *("console", "http2", "loadgen", "protos", "server_stub"),
+    *("balancers", "base", "benchmarks/failover", "benchmarks/loadgen", "benchmarks/reporting"),
+    *("cli", "client", "compat", "console", "http2", "protos", "server_stub"),
 )
 
 

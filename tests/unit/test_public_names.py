@@ -19,7 +19,7 @@ def test_a_star_import_gives_all_public_names() -> None:
     typed = {alias.asname for node in imports for alias in node.names if alias.asname}
     given: dict[str, Any] = {}
     exec("from etcd_pinwheel import *", given)
-    assert given.keys() - {"__builtins__"} == typed
+    assert given.keys() - {"__builtins__"} == typed - {"__version__"}
     assert given["Client"] is etcd_pinwheel.Client
 
 

@@ -9,7 +9,7 @@ from random import Random
 from typing import Final
 
 from etcd_pinwheel import AsyncClient, Call, CallError, Interceptor
-from etcd_pinwheel.loadgen.stats import SLOW_SECONDS
+from etcd_pinwheel.benchmarks.loadgen.stats import SLOW_SECONDS
 from etcd_pinwheel.protos import rpcs
 
 TIMEOUT_SECONDS: Final = 3.0

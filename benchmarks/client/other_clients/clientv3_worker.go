@@ -26,7 +26,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// The values of job.py, fleet_worker.py, worker.py and loadgen/stats.py.
+// The values of job.py, fleet_worker.py, worker.py and benchmarks/loadgen/stats.py.
 const (
 	joinInterval = 25 * time.Millisecond
 	maxJoining   = 4

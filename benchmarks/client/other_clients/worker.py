@@ -20,7 +20,7 @@ from typing import Any
 
 from etcd_pinwheel.benchmarks.failover.job import AUDIT, BEGIN, DONE, READY, Job
 from etcd_pinwheel.benchmarks.failover.recording import GET, PUT, Recording
-from etcd_pinwheel.loadgen.open_loop import OpenLoop
+from etcd_pinwheel.benchmarks.loadgen.open_loop import OpenLoop
 
 MAX_CALL_SECONDS = 20.0
 """The limit for a client that does not enforce its own timeout."""

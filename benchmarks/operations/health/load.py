@@ -11,8 +11,8 @@ from itertools import count, islice
 from typing import Final
 
 from etcd_pinwheel import AsyncClient, EtcdError
-from etcd_pinwheel.loadgen.background import in_background
-from etcd_pinwheel.loadgen.open_loop import OpenLoop
+from etcd_pinwheel.benchmarks.loadgen.background import in_background
+from etcd_pinwheel.benchmarks.loadgen.open_loop import OpenLoop
 
 EVERY_SECONDS: Final = 0.05
 TIMEOUT_SECONDS: Final = 2.0

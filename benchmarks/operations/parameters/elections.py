@@ -11,8 +11,8 @@ from typing import Final
 
 from benchmarks.operations.parameters.servers import BUNDLED, ETCD, cluster
 from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.loadgen.threaded import SteadyCalls
 from etcd_pinwheel.benchmarks.reporting.tables import Table
-from etcd_pinwheel.loadgen.threaded import SteadyCalls
 
 WRITE_EVERY_SECONDS: Final = 0.02
 WRITE_TIMEOUT_SECONDS: Final = 2.0

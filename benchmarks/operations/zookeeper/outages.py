@@ -12,8 +12,8 @@ from benchmarks.operations.zookeeper.coordination import CALLERS, WARM_UP_SECOND
 from benchmarks.operations.zookeeper.servers import Servers
 from benchmarks.operations.zookeeper.systems import TIMEOUT_SECONDS, System
 from benchmarks.support.report import counted
+from etcd_pinwheel.benchmarks.loadgen.threaded import SteadyCalls
 from etcd_pinwheel.benchmarks.reporting.tables import Table
-from etcd_pinwheel.loadgen.threaded import SteadyCalls
 
 WRITE_EVERY_SECONDS: Final = 0.02
 SETTLE_SECONDS: Final = 2.0

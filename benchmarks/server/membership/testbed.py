@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Final
 
 from etcd_pinwheel import AsyncClient, Client, EtcdError, Member
-from etcd_pinwheel.loadgen.open_loop import OpenLoop
-from etcd_pinwheel.loadgen.stats import Call
+from etcd_pinwheel.benchmarks.loadgen.open_loop import OpenLoop
+from etcd_pinwheel.benchmarks.loadgen.stats import Call
 from etcd_pinwheel.server_stub.local import (
     AnyMember,
     LocalCluster,

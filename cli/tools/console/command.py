@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from ....base.extras import install
 from ....client.errors import CallError
-from ....extras import install
 from ....server_stub.local.errors import LocalMemberError
 from ...exits import BadArguments, Failure
 from ...flags import FILE, Verb, typed_connection_flags

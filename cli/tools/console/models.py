@@ -12,10 +12,10 @@ from typing import Any, Final
 
 from pydantic import BaseModel, PydanticUserError
 
+from ....base.text.escaping import escape_line
 from ....client.errors import InvalidArgument
 from ....client.recipes.configuration.model import model_adapter
 from ....client.recipes.mirroring.decoding import is_typed_dict
-from ....escaping import escape_line
 from ...exits import BadArguments
 from ...local_policy import allow_local_import
 

@@ -13,13 +13,13 @@ from typing import Final
 
 import uvicorn
 
+from ....base.text.pem_files import Pem, PemError, load_key_pair
 from ....client.config import Config
 from ....console.access.gate import LOCAL_HOSTS
 from ....console.access.sessions import Sessions
 from ....console.api import ConsoleConfig
 from ....console.notes import Notes
 from ....console.standalone import standalone
-from ....pem_files import Pem, PemError, load_key_pair
 from ...exits import Failure
 
 DEFAULT_PORT: Final = 2378

@@ -14,9 +14,9 @@ from uuid import uuid4
 
 import click
 
+from ....base.extras import install
+from ....benchmarks.loadgen.stats import Figures, figures
 from ....client.errors import CallError, PermissionDenied
-from ....extras import install
-from ....loadgen.stats import Figures, figures
 from ...exits import BadArguments, Failure, error_message, exit_code_for
 from ...flags import DURATION, Verb
 from ...output import stderr

@@ -12,13 +12,13 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any, Final
 
+from ....benchmarks.loadgen.open_loop import OpenLoop
+from ....benchmarks.loadgen.stats import Call
 from ....client.aio.client import AsyncClient
 from ....client.config import Config
 from ....client.errors import EtcdError
 from ....client.results import PutResult, RangeResult
 from ....client.runtime import events
-from ....loadgen.open_loop import OpenLoop
-from ....loadgen.stats import Call
 from .incidents import Incident, add, from_event
 
 READ, WRITE = "read", "write"

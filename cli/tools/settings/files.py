@@ -9,6 +9,7 @@ from typing import Any, Final
 
 import click
 
+from ....base.text.escaping import escape_line, shell_word
 from ....client.errors import InvalidArgument
 from ....client.formats.suffixes import FORMATS, Format
 from ....client.recipes.configuration.file_options import (
@@ -24,7 +25,6 @@ from ....client.recipes.configuration.files import (
     write_settings,
 )
 from ....client.recipes.configuration.release import check_size, stored_form
-from ....escaping import escape_line, shell_word
 from ...exits import BadArguments, Failure
 from ...output import stderr
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar
 
-from ....ordered_set import OrderedSet
+from ....base.ordered_set import OrderedSet
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble

@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 
-from .... import environment
+from ....base import environment
 from ...channel.channel import Channel
 from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...config import Config

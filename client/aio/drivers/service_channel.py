@@ -10,7 +10,7 @@ from typing import Any, Self, TypeAlias
 import grpc
 import grpc.aio
 
-from .... import environment
+from ....base import environment
 from ...recipes.discovery.channel import (
     RESOLVE_SECONDS,
     PresentChannels,

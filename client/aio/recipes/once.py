@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final, TypeVar
 
-from .... import environment
+from ....base import environment
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
 from ...errors import EtcdError

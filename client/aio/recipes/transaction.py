@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import TypeVar
 
-from .... import environment
+from ....base import environment
 from ...arguments import INT64_MIN, Duration, Ttl, whole_number
 from ...error_handler.retry_modes import Retry
 from ...errors import Compacted, EtcdError, InvalidArgument, LeaseNotFound, Refused, WaitTimedOut

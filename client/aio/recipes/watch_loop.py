@@ -6,7 +6,7 @@ import math
 from collections.abc import Awaitable, Callable
 from typing import Final, Protocol, TypeVar
 
-from .... import environment
+from ....base import environment
 from ...endpoints import active_isolation
 from ...error_handler.backoff import BackoffSequence
 from ...errors import ClientClosed, WaitTimedOut

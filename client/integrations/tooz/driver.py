@@ -18,7 +18,7 @@ from tooz.coordination import (
     LeaderElected,
 )
 
-from ....internals import require
+from ....base.internals import require
 from ...errors import EtcdError
 from ...results import KeyValue
 from ...streams.release import RELEASE_SECONDS

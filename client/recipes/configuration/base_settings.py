@@ -20,7 +20,7 @@ from pydantic import AliasPath
 from pydantic.fields import FieldInfo
 from pydantic_settings import BaseSettings, DotEnvSettingsSource, EnvSettingsSource
 
-from ....internals import require
+from ....base.internals import require
 from ...errors import SettingsError
 from ...runtime import events
 from ..mirroring.decoding import adapter

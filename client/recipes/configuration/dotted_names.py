@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import reduce
 from typing import Any, Final
 
-from ....nesting import MAX_DEPTH, TooDeep
+from ....base.text.nesting import MAX_DEPTH, TooDeep
 from ...formats.limits import Expansion
 from .values import below
 

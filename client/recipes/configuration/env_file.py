@@ -17,7 +17,7 @@ from typing import Any, Final
 from dotenv.parser import parse_stream
 from dotenv.variables import Variable, parse_variables
 
-from ....nesting import MAX_DEPTH, TooDeep
+from ....base.text.nesting import MAX_DEPTH, TooDeep
 from ...formats.limits import Expansion
 from .values import below
 

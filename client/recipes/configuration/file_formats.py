@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ....nesting import parse_toml
+from ....base.text.nesting import parse_toml
 from ...formats.json_file import read_json
 from ...formats.suffixes import Format
 from .values import all_values

@@ -8,9 +8,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from ....extras import install
-from ....nesting import TooDeep, check_depth
-from ....text_files import UndecodableText, decode_text, paste_hint
+from ....base.extras import install
+from ....base.text.nesting import TooDeep, check_depth
+from ....base.text.text_files import UndecodableText, decode_text, paste_hint
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
 from ...formats.limits import MAX_FILE_BYTES

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from itertools import repeat
 from typing import Any, Final
 
-from ....nesting import MAX_DEPTH, TooDeep
+from ....base.text.nesting import MAX_DEPTH, TooDeep
 
 MAX_RELEASE_BYTES: Final = 1_000_000
 """Small enough that a release and the pointer fit into etcd's default 1.5 MiB request limit."""

@@ -18,8 +18,8 @@ from dataclasses import asdict, dataclass, replace
 from hashlib import sha256
 from typing import Any, Final, TypeAlias
 
-from .... import environment
-from ....nesting import TooDeep, check_depth, parse_json
+from ....base import environment
+from ....base.text.nesting import TooDeep, check_depth, parse_json
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument, SettingsError
 from ...timestamps import as_text

@@ -10,7 +10,7 @@ from ipaddress import ip_address
 from typing import Final
 from urllib.parse import urlsplit
 
-from .... import environment
+from ....base import environment
 from ...arguments import is_text
 from ...errors import InvalidArgument
 

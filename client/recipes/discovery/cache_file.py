@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from .... import environment
-from ....nesting import check_depth
+from ....base import environment
+from ....base.text.nesting import check_depth
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
 from ...stored_json import MAX_STORED_DEPTH

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final, Literal, TypeAlias
 
-from ....nesting import check_depth
+from ....base.text.nesting import check_depth
 from ...keys import text_of
 from ...results import KeyValue
 from ...stored_json import MAX_STORED_DEPTH, load_json

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from typing import Any, Final, Protocol
 from urllib.parse import urlsplit
 
-from ....nesting import check_depth
+from ....base.text.nesting import check_depth
 from ...errors import InvalidArgument
 from ...stored_json import MAX_STORED_DEPTH, load_json
 from .instance import WEIGHT_LIMIT, Instance

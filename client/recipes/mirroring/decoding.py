@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import is_dataclass
 from typing import Any, TypeAlias, TypeVar, cast, get_origin
 
-from ....extras import install
+from ....base.extras import install
 from ...arguments import plain_function
 from ...errors import InvalidArgument
 from ...stored_json import load_json

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from datetime import MAXYEAR, MINYEAR, UTC, datetime
 from typing import Any, Final, Self
 
-from ....nesting import parse_json
+from ....base.text.nesting import parse_json
 from ...arguments import INT64_MAX, INT64_MIN, whole_number
 from ...keys import bytes_of, text_of
 

@@ -13,7 +13,7 @@ from math import inf
 from sys import is_finalizing
 from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Self, TypeVar
 
-from ....ordered_set import OrderedSet
+from ....base.ordered_set import OrderedSet
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble

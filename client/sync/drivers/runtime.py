@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, TypeVar
 
-from .... import environment
-from ....ordered_set import OrderedSet
+from ....base import environment
+from ....base.ordered_set import OrderedSet
 from ...channel.channel import Channel
 from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...config import Config

@@ -8,7 +8,7 @@ from typing import Any, Final, Self, TypeAlias
 
 import grpc
 
-from .... import environment
+from ....base import environment
 from ...recipes.discovery.channel import (
     RESOLVE_SECONDS,
     PresentChannels,

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from .... import environment
+from ....base import environment
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import is_outage, waits_out
 from ...errors import (

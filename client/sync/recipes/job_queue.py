@@ -7,7 +7,7 @@ from datetime import datetime
 from types import TracebackType
 from typing import Any, Self
 
-from .... import environment
+from ....base import environment
 from ...arguments import Duration, Ttl, wait_seconds
 from ...errors import InvalidArgument, PermissionDenied
 from ...keys import KeyLike, text_of, to_bytes

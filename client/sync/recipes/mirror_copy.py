@@ -9,7 +9,7 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, Final
 
-from .... import environment
+from ....base import environment
 from ....protos.errors import TOO_MANY_OPS
 from ....protos.rpcs import KV_TXN
 from ...errors import (

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from types import TracebackType
 from typing import Final, NamedTuple, Self
 
-from .... import environment
+from ....base import environment
 from ...arguments import Duration, wait_seconds
 from ...errors import (
     ClientClosed,

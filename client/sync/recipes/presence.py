@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final, TypeAlias
 
-from .... import environment
+from ....base import environment
 from ...endpoints import active_isolation
 from ...error_handler.retry_modes import is_outage
 from ...errors import ClientClosed, LeaseNotFound, PermissionDenied

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from .... import environment
+from ....base import environment
 from ...errors import InvalidArgument, SettingsError
 from ...keys import prefix_end, text_of
 from ...operations.compare import mod_revision

@@ -8,7 +8,7 @@ from functools import partial
 from itertools import accumulate
 from typing import Any, Final, Literal
 
-from .... import environment
+from ....base import environment
 from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, NoInstances
 from ...recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile

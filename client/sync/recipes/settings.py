@@ -10,7 +10,7 @@ from functools import partial
 from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar
 
-from .... import environment
+from ....base import environment
 from ...arguments import Duration, in_seconds, wait_seconds
 from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike, active_isolation

@@ -6,7 +6,7 @@ import asyncio
 import socket
 from functools import partial
 
-from .... import environment
+from ....base import environment
 from ...channel.failure_reason import cause, lookup_failed
 from ...platforms import unix_family
 from ...runtime.addresses import (

@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final, Protocol
 
-from .... import environment
+from ....base import environment
 from ....http2.client import DEFERRED_FLUSH_SECONDS, GoAway
 from ....http2.delivery import Delivery
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED

@@ -7,7 +7,7 @@ import select
 import socket
 from typing import Any
 
-from .... import environment
+from ....base import environment
 from ...platforms import POLLIN, POLLOUT
 
 

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from .... import environment
+from ....base import environment
 from ....protos.rpc import Rpc
 from ...channel.connection import MAX_RESPONSE_BYTES, EarlyRequest
 from ...config import Config
@@ -112,7 +112,7 @@ _ROOTS_VARIABLE: Final = "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"
 def _context(files: TlsFiles) -> ssl.SSLContext:
     import ssl
 
-    from ....pem_files import key_file, trust
+    from ....base.text.pem_files import key_file, trust
     from ..certificates import read_certificates
     from . import tls as _  # noqa: F401, so that no connection has to import it
 

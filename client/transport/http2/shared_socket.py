@@ -23,7 +23,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, Protocol
 
-from .... import environment
+from ....base import environment
 from ....http2.client import DEFERRED_FLUSH_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...platforms import POLLIN, POLLOUT

@@ -11,7 +11,7 @@ import socket
 from collections.abc import Callable
 from typing import Any, Final, cast
 
-from .... import environment
+from ....base import environment
 from ...channel.failure_reason import SERVER_CLOSED, ConnectCause, ConnectFailed, lookup_failed
 from ...platforms import unix_family
 from ...runtime.addresses import (

@@ -26,10 +26,10 @@ from typing import Any, Final, TypeAlias
 
 from starlette.responses import Response, StreamingResponse
 
+from ....base.text.nesting import parse_json
 from ....client.arguments import INT64_MAX, INT64_MIN, whole_number
 from ....client.operations.lease import MAX_TTL_SECONDS
 from ....client.results import KeyValue
-from ....nesting import parse_json
 from ...fields import Fields
 from ...key_range import KeyRange
 from ...leases import lease_name

@@ -14,9 +14,9 @@ from time import monotonic
 from typing import Final
 from weakref import WeakKeyDictionary
 
+from ....base.text.escaping import escape_line
 from ....client.errors import Compacted, OutcomeUnknown
 from ....client.operations.maintenance import AlarmType
-from ....escaping import escape_line
 from ...errors import EXPECTED, error_json
 from ...fields import Fields
 from ...member_state import MemberState, live_statuses

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
+from ....base.text.nesting import MAX_DEPTH, TooDeep, check_depth
 from ....client.errors import SettingsError
-from ....nesting import MAX_DEPTH, TooDeep, check_depth
 from ...fields import Fields
 from ...masking import mask
 from ...sentences import say

@@ -12,8 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias, cast, get_args
 
+from ....base.text.nesting import MAX_DEPTH, TooDeep, parse_json
 from ....client.recipes.configuration.values import differences
-from ....nesting import MAX_DEPTH, TooDeep, parse_json
 from ...sentences import Sentence, say
 
 Kind: TypeAlias = Literal["text", "number", "switch", "lines", "json", "none"]

@@ -5,11 +5,11 @@ import json
 import pytest
 
 from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.loadgen.stats import Call
 from etcd_pinwheel.cli.program import run as pinwheel
 from etcd_pinwheel.cli.tools.failover import load
 from etcd_pinwheel.cli.tools.failover.files import ResultFiles
 from etcd_pinwheel.client.runtime import events
-from etcd_pinwheel.loadgen.stats import Call
 
 
 @pytest.mark.timing

@@ -11,8 +11,8 @@ from matplotlib.lines import Line2D
 
 from benchmarks.server.membership.testbed import Record
 from benchmarks.server.membership.timelines import draw
+from etcd_pinwheel.benchmarks.loadgen.stats import Call
 from etcd_pinwheel.benchmarks.reporting import plots
-from etcd_pinwheel.loadgen.stats import Call
 
 CALLS = [
     *(Call(at / 10, at / 10 + 0.01) for at in range(10)),

@@ -12,7 +12,7 @@ import pytest
 from tests.support.paths import ROOT
 from tests.support.requirements import EXTRAS
 
-ROOMS = ("cli", "client", "console", "server_stub", "src")
+ROOMS = ("base", "cli", "client", "console", "server_stub", "src")
 PACKAGE = re.compile(r".*/etcd-pinwheel")
 """The argument that the docs give pip, until the package is on an index.
 

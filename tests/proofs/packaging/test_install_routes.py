@@ -122,7 +122,7 @@ class Environment:
 
     def assert_hint_installs(self, extra, module, installer):
         is_missing = f"import importlib.util as u; assert not u.find_spec({module!r})"
-        hint = f"from etcd_pinwheel.extras import install; print(install({extra!r}))"
+        hint = f"from etcd_pinwheel.base.extras import install; print(install({extra!r}))"
         command = self.run("python", "-c", f"{is_missing}; {hint}")
         assert command.startswith(installer)
         self.run("sh", "-c", command)

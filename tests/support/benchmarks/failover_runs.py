@@ -4,7 +4,7 @@ import re
 
 from etcd_pinwheel.benchmarks.failover.recording import GET, PUT, Recording, Stored
 from etcd_pinwheel.benchmarks.failover.results import Outcome
-from etcd_pinwheel.loadgen.stats import Call
+from etcd_pinwheel.benchmarks.loadgen.stats import Call
 from tests.support.paths import ROOT
 
 

@@ -10,7 +10,8 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import NamedTuple
 
-from etcd_pinwheel import ClientClosed, environment, put
+from etcd_pinwheel import ClientClosed, put
+from etcd_pinwheel.base import environment
 
 from .blocking import unwrap
 from .recipes import EXPECTED

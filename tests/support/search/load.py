@@ -20,7 +20,7 @@ from math import inf
 from typing import NamedTuple
 from unittest import mock
 
-from etcd_pinwheel import environment
+from etcd_pinwheel.base import environment
 from etcd_pinwheel.client.auth.session import Session
 from etcd_pinwheel.client.core.core import ClientCore
 from etcd_pinwheel.client.interceptors import Code, caller

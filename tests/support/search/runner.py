@@ -6,7 +6,8 @@ import warnings
 from contextlib import ExitStack
 from unittest import mock
 
-from etcd_pinwheel import CallError, InsecurePasswordWarning, WaitTimedOut, environment
+from etcd_pinwheel import CallError, InsecurePasswordWarning, WaitTimedOut
+from etcd_pinwheel.base import environment
 from etcd_pinwheel.client.interceptors.attempts import CallState
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore

@@ -26,7 +26,7 @@ from etcd_pinwheel.benchmarks.failover.results import Injection, Results, Served
 from etcd_pinwheel.benchmarks.failover.scenario import Scenario, Workload
 from etcd_pinwheel.benchmarks.failover.validity import Leadership, without_invalid
 from etcd_pinwheel.benchmarks.failover.worker import send_requests
-from etcd_pinwheel.loadgen.open_loop import OpenLoop
+from etcd_pinwheel.benchmarks.loadgen.open_loop import OpenLoop
 from etcd_pinwheel.server_stub import system
 from tests.support.benchmarks.failover_runs import outcome, put
 

@@ -21,7 +21,7 @@ from etcd_pinwheel.benchmarks.failover.recording import (
     WatchEvent,
 )
 from etcd_pinwheel.benchmarks.failover.results import PHASES, Outcome
-from etcd_pinwheel.loadgen.stats import figures, longest_gap, percentile_ms
+from etcd_pinwheel.benchmarks.loadgen.stats import figures, longest_gap, percentile_ms
 from tests.support.benchmarks.failover_runs import get, outcome, put, steady
 
 

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from etcd_pinwheel.escaping import shell_assignment, shell_word
+from etcd_pinwheel.base.text.escaping import shell_assignment, shell_word
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.cli.untrusted_text import UNTRUSTED, assert_safe, random_texts
 

@@ -17,7 +17,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from prometheus_client import CollectorRegistry
 
 from etcd_pinwheel import AsyncClient
-from etcd_pinwheel.extras import install
+from etcd_pinwheel.base.extras import install
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.servers import QUICK
 from tests.support.waiting import eventually

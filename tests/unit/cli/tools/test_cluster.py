@@ -2,6 +2,7 @@
 
 import pytest
 
+from etcd_pinwheel.base.extras import install
 from etcd_pinwheel.cli.program import run
 from etcd_pinwheel.cli.tools.cluster import command
 from etcd_pinwheel.cli.tools.cluster.command import is_regular_command
@@ -20,7 +21,6 @@ from etcd_pinwheel.cli.tools.cluster.view import (
     summary,
     views,
 )
-from etcd_pinwheel.extras import install
 
 MEMBERS = [
     MemberView("m1", "127.0.0.1:1", DOWN),

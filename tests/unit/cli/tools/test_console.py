@@ -7,11 +7,11 @@ import sys
 
 import pytest
 
+from etcd_pinwheel.base.extras import install
 from etcd_pinwheel.cli.exits import Failure
 from etcd_pinwheel.cli.program import run
 from etcd_pinwheel.cli.tools.console import command
 from etcd_pinwheel.cli.tools.console.server import listen
-from etcd_pinwheel.extras import install
 from tests.support.certificates import sign
 
 

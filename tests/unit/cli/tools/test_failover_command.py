@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 import pytest
 
 from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.loadgen.open_loop import OpenLoop
+from etcd_pinwheel.benchmarks.loadgen.stats import Call, cut_short, figures
 from etcd_pinwheel.cli.tools.failover import load
 from etcd_pinwheel.cli.tools.failover.command import _stop, progress_line
 from etcd_pinwheel.cli.tools.failover.incidents import add, from_event
 from etcd_pinwheel.cli.tools.failover.load import READ, WRITE, Plan, Results, create_labeled_task
 from etcd_pinwheel.client.runtime import events
-from etcd_pinwheel.loadgen.open_loop import OpenLoop
-from etcd_pinwheel.loadgen.stats import Call, cut_short, figures
 
 
 def test_statistics():

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.extras import install
+from etcd_pinwheel.base.extras import install
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.skips import not_applicable
 

@@ -12,8 +12,8 @@ import yaml
 from hypothesis import given
 
 from etcd_pinwheel import Client, Config, ConfigError
+from etcd_pinwheel.base.extras import install
 from etcd_pinwheel.client.config import resolve_config
-from etcd_pinwheel.extras import install
 from tests.support.malformed import DEPTHS, as_bytes, mutated
 
 pytestmark = pytest.mark.usefixtures("no_variables")

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from etcd_pinwheel.base.environment import REAL
 from etcd_pinwheel.client.runtime.interrupts import (
     ShieldedGenerator,
     SignalDeferred,
@@ -24,7 +25,6 @@ from etcd_pinwheel.client.runtime.interrupts import (
 )
 from etcd_pinwheel.client.runtime.jobs import Interrupted
 from etcd_pinwheel.client.runtime.waiting import Condition, Event, call, sleep
-from etcd_pinwheel.environment import REAL
 from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, alarm, reach_limit
 
 interrupt = partial(signal.raise_signal, signal.SIGINT)

@@ -7,13 +7,13 @@ from contextlib import closing, contextmanager, suppress
 import pytest
 
 from etcd_pinwheel import Client, ClientClosed, Config
+from etcd_pinwheel.base.environment import Environment
 from etcd_pinwheel.client.runtime import threads
 from etcd_pinwheel.client.runtime.background import Background, stop_all
 from etcd_pinwheel.client.runtime.flow import Sleep
 from etcd_pinwheel.client.runtime.interrupts import wait
 from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
-from etcd_pinwheel.environment import Environment
 
 WAIT_SECONDS = 30.0
 

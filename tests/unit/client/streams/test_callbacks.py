@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from etcd_pinwheel.base.environment import REAL
 from etcd_pinwheel.client.aio.claim import AsyncClaimLoss
 from etcd_pinwheel.client.aio.drivers.pump import AsyncPump
 from etcd_pinwheel.client.aio.lease import AsyncLeaseLoss
@@ -21,7 +22,6 @@ from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
 from etcd_pinwheel.client.sync.claim import ClaimLoss
 from etcd_pinwheel.client.sync.drivers.pump import SyncPump
 from etcd_pinwheel.client.sync.lease import LeaseLoss
-from etcd_pinwheel.environment import REAL
 from etcd_pinwheel.protos.etcdserverpb import LeaseKeepAliveResponse
 from etcd_pinwheel.protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 

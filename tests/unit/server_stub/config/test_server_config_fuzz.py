@@ -7,7 +7,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.go_syntax import duration, duration_text
+from etcd_pinwheel.base.text.go_syntax import duration, duration_text
 from etcd_pinwheel.server_stub.config import FlagError, VersionRequested, parse, values
 from etcd_pinwheel.server_stub.config.flags import FLAGS
 from etcd_pinwheel.server_stub.config.restore_command import parse_restore

@@ -5,11 +5,11 @@ import json
 import pytest
 
 from etcd_pinwheel import InvalidArgument, SettingsError, load_settings, save_settings
+from etcd_pinwheel.base.text.nesting import MAX_DEPTH
 from etcd_pinwheel.client.recipes.configuration import yaml_limits
 from etcd_pinwheel.client.recipes.configuration.cache_file import ReleaseCacheFile
 from etcd_pinwheel.client.recipes.configuration.limits import check_limits
 from etcd_pinwheel.client.recipes.configuration.release import Layer, Release, check_size
-from etcd_pinwheel.nesting import MAX_DEPTH
 from tests.support.client.settings_files import OVERSIZED
 
 

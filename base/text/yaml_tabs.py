@@ -11,7 +11,7 @@ from typing import Any
 from ruamel.yaml.reader import Reader
 from ruamel.yaml.scanner import Scanner, ScannerError
 
-from .internals import require
+from ..internals import require
 from .nesting import MAX_DEPTH, TooDeep
 
 # An override of a renamed method would silently stop applying, and its limit with it

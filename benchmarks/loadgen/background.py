@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final
 
-from .. import environment
+from ...base import environment
 from .open_loop import OpenLoop
 
 _UNTIL_STOPPED_SECONDS: Final = 1e9

@@ -1,7 +1,7 @@
 """The open-loop load for blocking clients."""
 
-from etcd_pinwheel.loadgen.stats import Call
-from etcd_pinwheel.loadgen.threaded import SteadyCalls, first_success
+from etcd_pinwheel.benchmarks.loadgen.stats import Call
+from etcd_pinwheel.benchmarks.loadgen.threaded import SteadyCalls, first_success
 
 
 def test_an_outage_ends_with_a_successful_call_that_began_during_it() -> None:

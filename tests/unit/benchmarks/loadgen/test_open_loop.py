@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from etcd_pinwheel.loadgen.open_loop import OpenLoop
+from etcd_pinwheel.benchmarks.loadgen.open_loop import OpenLoop
 
 LONG_AGO = 10.0
 """A load that began so many seconds ago is late with every call, and so never sleeps."""

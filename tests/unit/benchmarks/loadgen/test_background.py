@@ -2,8 +2,8 @@
 
 import asyncio
 
-from etcd_pinwheel.loadgen.background import in_background
-from etcd_pinwheel.loadgen.open_loop import OpenLoop
+from etcd_pinwheel.benchmarks.loadgen.background import in_background
+from etcd_pinwheel.benchmarks.loadgen.open_loop import OpenLoop
 
 
 async def test_leaving_the_block_stops_the_load_and_waits_for_requests_in_flight():

@@ -10,7 +10,7 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from .. import environment
+from ...base import environment
 from .stats import SLOW_SECONDS, Call, cut_short
 
 _precise_clock = environment.virtual_in_simulation(time.perf_counter)

@@ -12,8 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import Tls
+from etcd_pinwheel.base.text.pem_files import Pem, PemError, check_key_pair, trust
 from etcd_pinwheel.client.transport.certificates import read_certificates
-from etcd_pinwheel.pem_files import Pem, PemError, check_key_pair, trust
 from etcd_pinwheel.server_stub.auth.jwt_tokens import SignedTokens
 from etcd_pinwheel.server_stub.auth.user import User
 from etcd_pinwheel.server_stub.client_certificates import RevocationList

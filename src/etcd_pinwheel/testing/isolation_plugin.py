@@ -16,10 +16,10 @@ from typing import Any, Final
 
 import pytest
 
-from . import isolation
-from .client.errors import EtcdError
-from .server_stub.local.errors import LocalMemberError
-from .server_stub.local.resettable_server import ResettableServer
+from ..base import isolation
+from ..client.errors import EtcdError
+from ..server_stub.local.errors import LocalMemberError
+from ..server_stub.local.resettable_server import ResettableServer
 
 RESYNC_SECONDS: Final = 15.0
 """The time that a recipe gets to follow a reset. It exceeds the longest backoff of a watch loop."""

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.text_files import UndecodableText, decode_text
+from etcd_pinwheel.base.text.text_files import UndecodableText, decode_text
 
 UNICODE = ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"]
 TEXT = st.text(st.characters(codec="utf-8", exclude_characters="\0"))

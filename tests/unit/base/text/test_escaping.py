@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcd_pinwheel.escaping import (
+from etcd_pinwheel.base.text.escaping import (
     escape_json,
     escape_line,
     escape_message,

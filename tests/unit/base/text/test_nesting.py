@@ -7,7 +7,7 @@ import tomli_w
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.nesting import (
+from etcd_pinwheel.base.text.nesting import (
     MAX_DEPTH,
     MAX_TOML_KEY_DOTS,
     TooDeep,

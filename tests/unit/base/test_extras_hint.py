@@ -9,7 +9,7 @@ from importlib import metadata
 
 import pytest
 
-from etcd_pinwheel.extras import install
+from etcd_pinwheel.base.extras import install
 
 METADATA = """Metadata-Version: 2.1
 Name: etcd-pinwheel

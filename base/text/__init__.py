@@ -1,0 +1,1 @@
+"""Reading and writing text: encodings, escaping, nesting limits and file syntaxes."""
