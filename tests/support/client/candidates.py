@@ -86,9 +86,11 @@ class Candidate:
         if not self.busy:
             return False
         if request := self.request:
-            if isinstance(request.message, LeaseGrantRequest):
+            if is_grant := isinstance(request.message, LeaseGrantRequest):
                 request.message.ID = self.lease_id
             self.core.answer(request, lost=None if answered else self.unanswered)
+            if is_grant and not answered:
+                self.store.revoke(self.lease_id)  # the retry needs the same ID
         elif not self._deliver_ahead() and not run_next_timer(self.loop, LONGEST_PAUSE_SECONDS):
             return False
         self._go_on()

@@ -1,171 +1,175 @@
-"""An in-memory fake store that responds immediately, following etcd's rules."""
+"""The bundled server's store in memory, and a call whose requests the test passes to it."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable, Generator
 from contextvars import Context
-from dataclasses import dataclass, field
-from operator import attrgetter, eq, gt, lt, ne
+from copy import deepcopy
+from itertools import count
 from typing import Any
 
 from google.protobuf.message import Message
 
 from etcd_pinwheel.client.channel.cluster_guard import ClusterGuard
 from etcd_pinwheel.client.channel.history import History
-from etcd_pinwheel.client.error_handler.classification import AttemptError
+from etcd_pinwheel.client.error_handler.classification import AttemptError, classify, error_class
 from etcd_pinwheel.client.error_handler.decision import Idempotency
-from etcd_pinwheel.client.errors import LeaseNotFound
 from etcd_pinwheel.client.interceptors import CallOptions
 from etcd_pinwheel.client.runtime.dispatcher import Dispatcher
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.client.telemetry.observer import Observer
-from etcd_pinwheel.protos.errors import Code
+from etcd_pinwheel.protos.errors import Refused
 from etcd_pinwheel.protos.etcdserverpb import (
-    Compare,
-    DeleteRangeResponse,
+    DeleteRangeRequest,
     LeaseGrantRequest,
-    LeaseGrantResponse,
     LeaseRevokeRequest,
-    LeaseRevokeResponse,
     LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse,
-    PutResponse,
+    PutRequest,
     RangeRequest,
-    RangeResponse,
-    RequestOp,
     ResponseHeader,
-    ResponseOp,
     TxnRequest,
-    TxnResponse,
 )
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
+from etcd_pinwheel.server_stub.api.validation import check_txn_in_slices
+from etcd_pinwheel.server_stub.apply.ranges import read_range
+from etcd_pinwheel.server_stub.mvcc.backend import Bucket
+from etcd_pinwheel.server_stub.mvcc.restoring import bump_revision
+from etcd_pinwheel.server_stub.mvcc.revision import REVISION_KEY_BYTES, main_of, revision_key
+from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
+from tests.support.server_stub.machine import Machine
+from tests.support.server_stub.memory_backend import MemoryBackend
 
-_COMPARISONS = {
-    Compare.EQUAL: eq,
-    Compare.GREATER: gt,
-    Compare.LESS: lt,
-    Compare.NOT_EQUAL: ne,
+MAX_TXN_OPS = 128
+"""etcd's default."""
+
+_ENTRY_FIELDS = {
+    PutRequest: "put",
+    DeleteRangeRequest: "delete_range",
+    TxnRequest: "txn",
+    LeaseGrantRequest: "lease_grant",
+    LeaseRevokeRequest: "lease_revoke",
 }
-_ORDERS = {
-    RangeRequest.KEY: attrgetter("key"),
-    RangeRequest.CREATE: attrgetter("create_revision", "key"),
-}
 
 
-@dataclass
-class Store:
-    """Keys and their history, by etcd's rules."""
+class Store(Machine):
+    """A store that responds immediately. Its leases never expire by themselves."""
 
-    revision: int = 1
-    keys: dict[bytes, KeyValue] = field(default_factory=dict)
-    history: list[tuple[int, Event]] = field(default_factory=list)
-    gone: set[int] = field(default_factory=set)
-    """Leases that were revoked, or have expired."""
-    loop: Any = None
-    """The event loop of the store's clients."""
+    def __init__(self) -> None:
+        super().__init__()
+        self.loop: Any = None
+        """The event loop of the store's clients."""
+        self._granted: set[int] = set()
+        self._lease_ids = count(1)
+        self._keys: dict[bytes, KeyValue] = {}
+        self._history: list[tuple[int, Event]] = []
+        self._recorded_revision = self.revision
 
-    def answer(self, request: Message) -> Message:
-        """Apply a request, and return the response."""
-        if isinstance(request, RangeRequest):
-            return self.range(request)
-        if isinstance(request, LeaseGrantRequest):
-            self.gone.discard(request.ID)
-            return LeaseGrantResponse(ID=request.ID, TTL=request.TTL, header=self.header())
-        if isinstance(request, LeaseRevokeRequest):
-            self._check_lease(request.ID)
-            self.revoke(request.ID)
-            return LeaseRevokeResponse(header=self.header())
-        if isinstance(request, LeaseTimeToLiveRequest):
-            keys = [key for key, kv in self.keys.items() if kv.lease == request.ID]
-            return LeaseTimeToLiveResponse(ID=request.ID, TTL=1, grantedTTL=1, keys=keys)
-        assert isinstance(request, TxnRequest)
-        return self.txn(request)
+    # Requests
+
+    def execute(self, request: Message) -> Any:
+        """Apply a request and return the response, or raise the transport's ``AttemptFailed``."""
+        try:
+            match request:
+                case RangeRequest():
+                    return read_range(self.store, request)
+                case LeaseTimeToLiveRequest():
+                    return self._time_to_live(request.ID)
+                case TxnRequest():
+                    run_to_end(check_txn_in_slices(request, MAX_TXN_OPS))
+                case LeaseGrantRequest():
+                    request.ID = request.ID or next(self._lease_ids)
+                    self._granted.add(request.ID)
+            return self(**{_ENTRY_FIELDS[type(request)]: request})
+        except Refused as refused:
+            raise AttemptFailed(refused.refusal.wire_code, refused.refusal.text) from None
+
+    def answer(self, request: Message) -> Any:
+        """Apply a request and return the response, or raise the client's error."""
+        try:
+            return self.execute(request)
+        except AttemptFailed as failed:
+            failure = classify(failed, time_left=True)
+            raise error_class(failure)(failure.text, code=failure.code) from None
+
+    def _time_to_live(self, lease: int) -> LeaseTimeToLiveResponse:
+        if not self.lessor.exists(lease):
+            return LeaseTimeToLiveResponse(ID=lease, TTL=-1)
+        ttl, keys = self.lessor.lease(lease).ttl_seconds, sorted(self.lessor.keys_of(lease))
+        return LeaseTimeToLiveResponse(ID=lease, TTL=ttl, grantedTTL=ttl, keys=keys)
+
+    # Changes by other clients and operators
+
+    def put(self, key: bytes, value: bytes, lease: int = 0) -> None:
+        self.answer(PutRequest(key=key, value=value, lease=lease))
+
+    def delete(self, key: bytes) -> None:
+        self.answer(DeleteRangeRequest(key=key))
+
+    def grant(self, lease: int) -> None:
+        """Grant a lease, unless it exists."""
+        if not self.lessor.exists(lease):
+            self.answer(LeaseGrantRequest(ID=lease, TTL=60))
+
+    def revoke(self, lease: int) -> None:
+        """Revoke a lease, if it exists."""
+        if self.lessor.exists(lease):
+            self.answer(LeaseRevokeRequest(ID=lease))
+
+    def snapshot(self) -> MemoryBackend:
+        return deepcopy(self.backend)
+
+    def restore(self, snapshot: MemoryBackend) -> None:
+        """Restore a snapshot, and bump its revision to the current one. Watches get no events."""
+        self._record_changes()
+        revision = self.revision
+        super().__init__(snapshot)
+        bump_revision(snapshot, revision - self.revision)
+        self.applier.reload()
+        self._keys = {kv.key: kv for kv in self.store.range(b"\0", b"\0").kvs}
+
+    # Observed state
+
+    @property
+    def revision(self) -> int:
+        return self.store.revision
 
     def header(self) -> ResponseHeader:
         return ResponseHeader(revision=self.revision)
 
-    def range(self, request: RangeRequest) -> RangeResponse:
-        start, end = request.key, request.range_end or request.key + b"\0"
-        highest = request.max_create_revision or self.revision
-        found = [
-            kv for k, kv in self.keys.items() if start <= k < end and kv.create_revision <= highest
-        ]
-        descending = request.sort_order == RangeRequest.DESCEND
-        found.sort(key=_ORDERS[request.sort_target], reverse=descending)
-        return RangeResponse(header=self.header(), kvs=found[: request.limit or None])
+    @property
+    def keys(self) -> dict[bytes, KeyValue]:
+        """The current keys, in key order."""
+        self._record_changes()
+        return self._keys
 
-    def txn(self, request: TxnRequest) -> TxnResponse:
-        succeeded = all(self._holds(compare) for compare in request.compare)
-        ops = request.success if succeeded else request.failure
-        for op in ops:
-            if op.request_put.lease:
-                self._check_lease(op.request_put.lease)
-        at = self.revision + 1
-        responses = [self._do(op, at) for op in ops]
-        return TxnResponse(header=self.header(), succeeded=succeeded, responses=responses)
+    @property
+    def history(self) -> list[tuple[int, Event]]:
+        """Every event, with its revision."""
+        self._record_changes()
+        return self._history
 
-    def put(self, key: bytes, value: bytes, lease: int = 0, at: int = 0) -> None:
-        revision = at or self.revision + 1
-        before = self.keys.get(key)
-        made = before.create_revision if before else revision
-        version = before.version + 1 if before else 1
-        kv = KeyValue(
-            key=key,
-            value=value,
-            lease=lease,
-            create_revision=made,
-            mod_revision=revision,
-            version=version,
-        )
-        self.keys[key] = kv
-        self._note(revision, Event(type=Event.PUT, kv=kv))
+    @property
+    def gone(self) -> set[int]:
+        """The leases that were granted and then revoked."""
+        return {lease for lease in self._granted if not self.lessor.exists(lease)}
 
-    def delete(self, key: bytes, at: int = 0) -> bool:
-        if self.keys.pop(key, None) is None:
-            return False
-        revision = at or self.revision + 1
-        self._note(revision, Event(type=Event.DELETE, kv=KeyValue(key=key, mod_revision=revision)))
-        return True
-
-    def _check_lease(self, lease: int) -> None:
-        if lease in self.gone:
-            raise LeaseNotFound("requested lease not found", code=Code.NOT_FOUND)
-
-    def revoke(self, lease: int) -> None:
-        self.gone.add(lease)
-        at = self.revision + 1
-        for key in [key for key, kv in self.keys.items() if kv.lease == lease]:
-            self.delete(key, at)
-
-    def deleted_since(self, key: bytes, revision: int) -> Event | None:
-        """Return the first deletion of a key at or after a revision."""
-        for at, event in self.history:
-            if at >= revision and event.type == Event.DELETE and event.kv.key == key:
-                return event
-        return None
-
-    def _note(self, revision: int, event: Event) -> None:
-        self.revision = revision
-        self.history.append((revision, event))
-
-    def _holds(self, compare: Compare) -> bool:
-        kv = self.keys.get(compare.key, KeyValue())
-        left, right = {
-            Compare.CREATE: (kv.create_revision, compare.create_revision),
-            Compare.MOD: (kv.mod_revision, compare.mod_revision),
-            Compare.LEASE: (kv.lease, compare.lease),
-        }[compare.target]
-        return bool(_COMPARISONS[compare.result](left, right))
-
-    def _do(self, op: RequestOp, at: int) -> ResponseOp:
-        if op.HasField("request_put"):
-            put = op.request_put
-            self.put(put.key, put.value, put.lease, at)
-            return ResponseOp(response_put=PutResponse())
-        if op.HasField("request_delete_range"):
-            deleted = self.delete(op.request_delete_range.key, at)
-            return ResponseOp(response_delete_range=DeleteRangeResponse(deleted=int(deleted)))
-        return ResponseOp(response_range=self.range(op.request_range))
+    def _record_changes(self) -> None:
+        """Read only the new revisions, because some tests check the keys after every step."""
+        if self._recorded_revision == self.revision:
+            return
+        for row, value in self.backend.range(Bucket.KEY, revision_key(self._recorded_revision + 1)):
+            kv = KeyValue.FromString(value)
+            if len(row) > REVISION_KEY_BYTES:  # a tombstone
+                kv.mod_revision = main_of(row)
+                self._history.append((kv.mod_revision, Event(type=Event.DELETE, kv=kv)))
+                del self._keys[kv.key]
+            else:
+                self._history.append((kv.mod_revision, Event(type=Event.PUT, kv=kv)))
+                self._keys[kv.key] = kv
+        self._keys = dict(sorted(self._keys.items()))
+        self._recorded_revision = self.revision
 
 
 class StoreCall:

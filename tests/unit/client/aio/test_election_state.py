@@ -9,7 +9,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel import Compacted, InvalidArgument, NotSent, PermissionDenied, WaitTimedOut
+from etcd_pinwheel import (
+    Compacted,
+    InvalidArgument,
+    NotSent,
+    PermissionDenied,
+    Txn,
+    WaitTimedOut,
+    delete,
+    put,
+)
 from etcd_pinwheel.client.aio.election import AsyncLeaderWatch
 from etcd_pinwheel.client.errors import EtcdError
 from etcd_pinwheel.client.recipes.election_state import ElectionState
@@ -114,17 +123,13 @@ changes = st.lists(
 
 
 def change(store: Store, what: list[tuple[str, int]]) -> None:
-    at = store.revision + 1
-    touched = set()
+    ops = {}
     for verb, lease in what:
+        store.grant(lease)
         key = QUEUE.key_of(lease)
-        if key in touched:
-            continue  # a transaction changes a key once
-        touched.add(key)
-        if verb == "put":
-            store.put(key, b"", lease, at)
-        else:
-            store.delete(key, at)
+        op = put(key, b"", lease=lease) if verb == "put" else delete(key)
+        ops.setdefault(key, op)  # a transaction changes a key once
+    store.answer(Txn().then(*ops.values()).to_request())
 
 
 @given(

@@ -78,10 +78,11 @@ def test_temporary_errors(kind: Any, temporary: bool) -> None:
 
 
 def commit(store: Store, txn: Txn) -> TxnResult:
-    return TxnResult.of(store.txn(txn.to_request()))
+    return TxnResult.of(store.answer(txn.to_request()))
 
 
 def join(store: Store, lease: int, value: bytes = b"v") -> Joined:
+    store.grant(lease)
     return Joined.of(commit(store, QUEUE.join(lease, value)))
 
 
@@ -151,9 +152,11 @@ def leader(store: Store) -> Candidate:
 
 def test_a_claim_that_is_found_gets_the_new_value() -> None:
     store = Store()
+    candidate = Candidate(store, 1, own_lease=False)
     first = join(store, 1, b"old").own
-    claim = leader(store).claim
-    assert claim.fence == first.create_revision
+    candidate.start()
+    settle([candidate])
+    assert candidate.claim.fence == first.create_revision
     assert store.keys[first.key].value == b"v"
 
 

@@ -110,9 +110,9 @@ def test_a_revived_claim_is_deleted_and_other_keys_are_kept(store):
     (one,) = on_one_lease(store, 1)
     hold(one)
     store.put(b"workers/1", b"v", lease=1)
-    snapshot = dict(store.keys)
+    snapshot = store.snapshot()
     release(one)
-    store.keys = dict(snapshot)
+    store.restore(snapshot)
     reconnect(one)
     one.sweep(5)
     assert list(store.keys) == [b"workers/1"]
@@ -126,9 +126,9 @@ def test_a_claim_is_recognized_with_an_earlier_value(store):
     for value in ("second", "third"):
         one.run(one.claim.proclaim(value))
         settle([one])
-        snapshots.append(dict(store.keys))
+        snapshots.append(store.snapshot())
     release(one)
-    store.keys = snapshots[0]
+    store.restore(snapshots[0])
     reconnect(one)
     one.sweep(5)
     assert store.keys == {}
@@ -157,11 +157,12 @@ def test_a_held_claim_survives_a_reconnection(store):
 @pytest.mark.parametrize("revives", [True, False])
 def test_a_held_claim_that_the_snapshot_lacks_is_lost(store, revives):
     one, other = on_one_lease(store, 2)
+    empty = store.snapshot()
     hold(one)
-    snapshot = dict(store.keys) if revives else {}
+    snapshot = store.snapshot() if revives else empty
     release(one)
     hold(other)
-    store.keys = snapshot
+    store.restore(snapshot)
     reconnect(one)
     one.sweep(5)
     assert other.claim.lost.reason is LossReason.DELETED
@@ -172,9 +173,9 @@ def test_a_new_claim_does_not_take_the_position_of_a_revived_one(store):
     one, other = on_one_lease(store, 2)
     hold(one)
     store.put(b"job/holder", b"")
-    snapshot = dict(store.keys)
+    snapshot = store.snapshot()
     release(one)
-    store.keys = snapshot
+    store.restore(snapshot)
     other.start()
     settle([other])
     assert other.busy, "it waits behind the client that got the lock"
@@ -188,8 +189,9 @@ def test_held_claims_are_checked_without_permission_to_list_the_lease(store, mon
         return Store.answer(store, request)
 
     (one,) = on_one_lease(store, 1)
+    empty = store.snapshot()
     hold(one)
-    store.keys = {}
+    store.restore(empty)
     monkeypatch.setattr(store, "answer", answer)
     reconnect(one)
     one.sweep(5)
