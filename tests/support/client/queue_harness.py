@@ -4,81 +4,26 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from itertools import count
 from typing import Any
 
 from google.protobuf.message import Message
 
 from etcd_pinwheel import AsyncJob, AsyncJobQueue, ConnectionLost
 from etcd_pinwheel.client.aio.lease import AsyncLease
-from etcd_pinwheel.client.errors import LeaseNotFound
 from etcd_pinwheel.client.recipes.job_keys import JobKeys
 from etcd_pinwheel.client.streams.lease import open_until_known
-from etcd_pinwheel.protos.errors import Code, Refused
+from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
-    InternalRaftRequest,
-    LeaseGrantRequest,
     LeaseRevokeRequest,
-    PutRequest,
-    RangeRequest,
-    ResponseHeader,
     TxnRequest,
 )
-from etcd_pinwheel.protos.mvccpb import Event, KeyValue
-from etcd_pinwheel.server_stub.api.validation import check_txn_in_slices
-from etcd_pinwheel.server_stub.apply.ranges import read_range
-from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
+from tests.support.client.fake_store import Store
 from tests.support.client.store_streams import TTL, Request, StoreStreams
-from tests.support.client.unreliable_store import MAX_TXN_OPS, UnreliableStore
 from tests.support.virtual_time import fresh_loop, run_next_timer
 
 HOUR = 3600.0
 KEYS = JobKeys(b"q.queue/")
 BROKEN = ConnectionLost("Socket closed", code=Code.UNAVAILABLE, elapsed_seconds=1.0)
-FIELDS = {
-    PutRequest: "put",
-    TxnRequest: "txn",
-    LeaseGrantRequest: "lease_grant",
-    LeaseRevokeRequest: "lease_revoke",
-}
-
-
-class RealStore(UnreliableStore):
-    """The bundled server's store, with the interface that StoreStreams needs."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.history: list[tuple[int, Event]] = []
-        self.keys: dict[bytes, KeyValue] = {}
-        self._lease_ids = count(1)
-
-    @property
-    def revision(self) -> int:
-        return self.store.revision
-
-    def header(self) -> ResponseHeader:
-        return ResponseHeader(revision=self.revision)
-
-    def answer(self, request: Message) -> Message:
-        if isinstance(request, RangeRequest):
-            return read_range(self.store, request)
-        if isinstance(request, LeaseGrantRequest):
-            request.ID = request.ID or next(self._lease_ids)
-        if isinstance(request, TxnRequest):
-            run_to_end(check_txn_in_slices(request, MAX_TXN_OPS))
-        try:
-            answer: Message = self.apply(InternalRaftRequest(**{FIELDS[type(request)]: request}))
-        except Refused as refused:
-            raise LeaseNotFound(refused.refusal.text, code=Code.NOT_FOUND) from None
-        before, self.keys = self.keys, {kv.key: kv for kv in self.store.range(b"q", b"r").kvs}
-        gone = [
-            KeyValue(key=key, mod_revision=self.revision)
-            for key in sorted(before - self.keys.keys())
-        ]
-        events = [Event(type=Event.DELETE, kv=kv) for kv in gone]
-        events += [Event(kv=kv) for key, kv in self.keys.items() if before.get(key) != kv]
-        self.history += [(self.revision, event) for event in events]
-        return answer
 
 
 class QueueHarness:
@@ -86,8 +31,8 @@ class QueueHarness:
 
     def __init__(self) -> None:
         self.loop = fresh_loop()
-        self.store = RealStore()
-        self.core = StoreStreams(self.store, self.loop)  # type: ignore[arg-type]
+        self.store = Store()
+        self.core = StoreStreams(self.store, self.loop)
         self.sent: list[Message] = []
         self.fate: Callable[[Request], None] = self.core.answer
         self._ids = 0
@@ -99,7 +44,7 @@ class QueueHarness:
         self._ids += 1
         job_id = b"%04x-%016x-0" % (priority, self._ids)
         key = KEYS.key_of(job_id, None if delay is None else self.loop.kernel.wall_time() + delay)
-        self.store.answer(PutRequest(key=key, value=value.encode()))
+        self.store.put(key, value.encode())
         return job_id.decode()
 
     def flow(self) -> None:
