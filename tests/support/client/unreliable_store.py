@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from copy import deepcopy
 from enum import Enum, auto
 from typing import Any
 
@@ -9,19 +11,10 @@ from google.protobuf.message import Message
 
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
 from etcd_pinwheel.protos import errors as table
-from etcd_pinwheel.protos import rpcs
-from etcd_pinwheel.protos.errors import Code, Refused
-from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, RangeRequest
+from etcd_pinwheel.protos.errors import Code
+from etcd_pinwheel.protos.etcdserverpb import DeleteRangeRequest, InternalRaftRequest, RangeRequest
 from etcd_pinwheel.protos.mvccpb import KeyValue
-from etcd_pinwheel.server_stub.api.validation import check_txn_in_slices
-from etcd_pinwheel.server_stub.apply.applier import Applier
-from etcd_pinwheel.server_stub.apply.membership import Membership
-from etcd_pinwheel.server_stub.apply.quota import Quota
-from etcd_pinwheel.server_stub.apply.ranges import read_range
-from etcd_pinwheel.server_stub.lease.lessor import Lessor
-from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
-from etcd_pinwheel.server_stub.mvcc.store import Store
-from tests.support.server_stub.memory_backend import MemoryBackend
+from tests.support.client.fake_store import Store
 
 NOT_SENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
 BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
@@ -30,16 +23,6 @@ NO_LEADER = AttemptFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
 FULL = AttemptFailed(table.NO_SPACE.wire_code, table.NO_SPACE.text)
 FOREIGN = AttemptFailed(Code.INTERNAL, "a proxy's panic")
 LATE = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
-
-MAX_TXN_OPS = 128
-"""etcd's default."""
-
-_FIELDS = {
-    rpcs.KV_PUT: "put",
-    rpcs.KV_DELETE_RANGE: "delete_range",
-    rpcs.KV_TXN: "txn",
-    rpcs.LEASE_LEASE_GRANT: "lease_grant",
-}
 
 
 class Fate(Enum):
@@ -101,44 +84,36 @@ _ON_ITS_WAY = {
 }
 
 
-class UnreliableStore:
+class UnreliableStore(Store):
     """A store where the test decides the outcome of each attempt."""
 
     def __init__(self) -> None:
-        backend = MemoryBackend()
-        self._lessor = Lessor(2)
-        self.store = Store(backend, self._lessor)
-        self._applier = Applier(
-            backend,
-            self.store,
-            self._lessor,
-            Membership(backend, 1),
-            Quota(backend, 0),
-            lambda _: None,
-        )
-        self.on_their_way: list[InternalRaftRequest] = []
+        super().__init__()
+        self.on_their_way: list[Message] = []
 
     def serve(self, send: Send, fate: Fate) -> Any:
         """Process an attempt, and return what the client receives."""
-        request = _entry(send.rpc, send.request)
+        request = send.request
         if fate in {Fate.FULL, Fate.DONE_AND_FULL} and not _takes_room(request):
             fate = Fate.ANSWERED
-        answer = self._carry_out(send, request) if fate in _DONE else None
-        if fate in _ON_ITS_WAY and request is not None:
-            self.on_their_way.append(request)
+        if fate in _ON_ITS_WAY and not isinstance(request, RangeRequest):
+            self.on_their_way.append(deepcopy(request))
+        try:
+            answer = self.execute(request) if fate in _DONE else None
+        except AttemptFailed as failed:
+            answer = failed
         return _HEARD.get(fate, answer)
 
     def arrive(self, position: int, *, stays: bool = False) -> None:
         """Deliver a request that is in flight. With ``stays``, a duplicate remains in flight."""
         place = position % len(self.on_their_way)
         request = self.on_their_way[place] if stays else self.on_their_way.pop(place)
-        try:
-            self.apply(request)
-        except Refused:
-            return
+        with suppress(AttemptFailed):
+            self.execute(request)
 
     def apply(self, request: InternalRaftRequest) -> Any:
-        return self._applier.apply(self._applier.index + 1, 2, request, now=0.0)
+        """Apply a log entry, without faults or validation."""
+        return self.applier.apply(self.applier.index + 1, 2, request, now=0.0)
 
     def get(self, key: bytes) -> KeyValue | None:
         kvs = self.store.range(key, b"").kvs
@@ -146,30 +121,10 @@ class UnreliableStore:
 
     def end_leases(self) -> None:
         """Expire all leases and delete their keys."""
-        for lease in self._lessor.leases():
-            self.apply(InternalRaftRequest(lease_revoke={"ID": lease.id}))
-
-    def _carry_out(self, send: Send, request: InternalRaftRequest | None) -> Any:
-        try:
-            if request is None:
-                assert isinstance(send.request, RangeRequest)
-                return read_range(self.store, send.request)
-            if request.HasField("txn"):
-                run_to_end(check_txn_in_slices(request.txn, MAX_TXN_OPS))
-            return self.apply(request)
-        except Refused as refused:
-            return AttemptFailed(refused.refusal.wire_code, refused.refusal.text)
+        for lease in self.lessor.leases():
+            self.revoke(lease.id)
 
 
-def _takes_room(request: InternalRaftRequest | None) -> bool:
+def _takes_room(request: Message) -> bool:
     """Return whether a full store rejects the request. Before 3.5.7, it rejects every Txn."""
-    return request is not None and not request.HasField("delete_range")
-
-
-def _entry(rpc: Any, request: Message) -> InternalRaftRequest | None:
-    field = _FIELDS.get(rpc)
-    if field is None:
-        return None
-    entry = InternalRaftRequest()
-    getattr(entry, field).CopyFrom(request)
-    return entry
+    return not isinstance(request, RangeRequest | DeleteRangeRequest)
