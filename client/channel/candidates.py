@@ -80,7 +80,8 @@ class Candidates(NamedTuple):
             candidate.learn(identity=identity)
             self.listener.report(CandidateConnected(candidate.url, identity))
         self.dispatcher.publish()
-        return not any(each and 0 != each.member_id == identity.member_id for each in reached)
+        known_ids = {each.member_id for each in reached if each and each.member_id != 0}
+        return identity.member_id not in known_ids
 
     def _checked(self, candidate: Subchannel, identity: Identity | None) -> None:
         with self.dispatcher.lock:

@@ -157,7 +157,9 @@ class Subchannel:
 
     def observe_member(self, member_id: int) -> None:
         """Record the member ID of a response."""
-        self.record.has_proxy |= 0 != member_id != self.member_id != 0
+        are_both_known = member_id != 0 and self.member_id != 0
+        if are_both_known and member_id != self.member_id:
+            self.record.has_proxy = True
         self.member_id = member_id or self.member_id
 
     def touch(self, now: float) -> None:

@@ -323,7 +323,8 @@ class Race:
         call, now = self._call, self._call.clock()
         self._release_permit()
         won_from = -inf if winner is None else winner.sent_at
-        if self._info.is_bulky and -inf < won_from < self._raced_at < inf:
+        has_raced = self._raced_at < inf
+        if self._info.is_bulky and has_raced and -inf < won_from < self._raced_at:
             self._timeouts.bulky_race_was_futile(now)
         overtaken = Code.DEADLINE_EXCEEDED
         if winner is not None and winner.is_hedge:

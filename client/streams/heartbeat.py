@@ -183,7 +183,8 @@ class Heartbeat:
         """Record the result of ReadMemberId, which may show that the stream is only busy."""
         is_silent = self._step in (_Step.RACE, _Step.MOVE) and not self._is_behind
         is_plausible = now - self._heard_at < self._moves.busy_seconds
-        if is_silent and is_plausible and 0 != member_id == self._member_id:
+        is_same_member = member_id != 0 and member_id == self._member_id
+        if is_silent and is_plausible and is_same_member:
             self._creations.postpone_deadline(now + CREATE_TIMEOUT_SECONDS)
             self.rest(now)
 

@@ -446,7 +446,8 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             for renewal in request.renewals:
                 if not maybe_applied:
                     renewal.attempts -= 1
-                is_awaited = renewal.renewed_at < renewal.sent_at == request.sent_at
+                is_latest = renewal.sent_at == request.sent_at
+                is_awaited = is_latest and renewal.renewed_at < renewal.sent_at
                 if is_awaited and not renewal.is_over and renewal.lease_id not in self._denied:
                     self._make_due(renewal, now)
         if isinstance(error, Unauthenticated) and not is_about_token(error):

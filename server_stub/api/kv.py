@@ -280,7 +280,8 @@ class KV:
             if request.revision > self._store.revision:
                 raise Refused(FUTURE_REVISION)
             entry.compaction.revision = self._store.safe_compaction_for_etcd(request.revision)
-            if request.revision > entry.compaction.revision == self._store.compacted_revision:
+            was_lowered = entry.compaction.revision < request.revision
+            if was_lowered and entry.compaction.revision == self._store.compacted_revision:
                 response = CompactionResponse()  # nothing more can be compacted safely
                 response.header.revision = self._store.revision
                 self._headers.fill(response.header)

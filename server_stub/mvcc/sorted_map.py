@@ -182,5 +182,6 @@ class SortedMap(Generic[V]):
         for start, end, keys, values in zip(
             self._starts, ends, self._keys, self._values, strict=True
         ):
-            assert len(keys) == len(values) <= self._max_leaf_keys
+            assert len(keys) == len(values)
+            assert len(values) <= self._max_leaf_keys
             assert all(start <= key and (end is None or key < end) for key in keys)

@@ -138,7 +138,8 @@ class _File:
     def _read(self, number: int, size: int, *, pages: int = 1) -> memoryview:
         """Read `size` bytes of the first of `pages` pages, all of which must exist."""
         end = (number + pages) * self._page_bytes
-        if not 1 < number <= number + pages - 1 <= self._last:
+        last = number + pages - 1
+        if not 1 < number <= last <= self._last:
             raise PageDamaged(number, f"is out of range: the file has {self._last + 1} pages")
         if end > self._size:
             raise PageDamaged(number, f"is missing: the file is truncated at {self._size} bytes")

@@ -96,7 +96,7 @@ def _health_of(status: StatusResponse) -> Health:
         raft_term=status.raftTerm,
         applied_index=status.raftAppliedIndex,
         reason="; ".join(status.errors),
-        leads=0 != status.leader == own,
+        leads=status.leader != 0 and status.leader == own,
     )
 
 

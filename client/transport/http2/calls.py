@@ -159,7 +159,7 @@ class UnaryCall(GrpcCall):
         size = len(data) - PREFIX_BYTES
         if trailers.code is _OK and head.is_plain and size >= 0 and self._head is None:
             is_compressed, length = unpack_prefix(data)
-            if length == size <= self._max_bytes and not is_compressed:
+            if length == size and size <= self._max_bytes and not is_compressed:
                 self.message = data[PREFIX_BYTES:]  # fast path for the common case
                 self.ended = True
                 self.on_end()

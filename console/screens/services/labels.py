@@ -40,7 +40,7 @@ def columns(labels: Iterable[Mapping[str, str]]) -> list[Column]:
 
     def rank(name: str) -> tuple[int, int, str]:
         found = values[name]
-        is_unique = len(found) == found.total() > 2
+        is_unique = found.total() > 2 and len(found) == found.total()
         return -found.total() if not is_unique else 0, len(found), name
 
     shown = sorted(sorted(values, key=rank)[:MAX_COLUMNS], key=lambda name: (name == VERSION, name))
