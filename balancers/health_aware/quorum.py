@@ -136,7 +136,9 @@ class QuorumSearch:
         has_failed = sent_at >= self._started_at and member.confirmed_at < sent_at
         turn = sent_at if has_failed else -inf
         is_out = not member.health.in_rotation
-        return turn, is_out, is_late, (member is leader) == is_late, not member.is_local
+        # The leader is the first of the members that are on time, and the last of the late ones
+        role_rank = member is leader if is_late else member is not leader
+        return turn, is_out, is_late, role_rank, not member.is_local
 
     def finish(self) -> list[RequestAwareAction]:
         """End the search, because a member has reached a quorum."""

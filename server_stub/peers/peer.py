@@ -142,9 +142,10 @@ class Peer:
 
     def _update_connectivity(self, program: Program | None = None) -> None:
         is_read = self.is_member and self._readers[MESSAGES].connection is not None
-        is_connected, was_connected = is_read or self._heard_ticks > 0, self.connected_since
+        is_connected = is_read or self._heard_ticks > 0
+        was_connected = self.connected_since is not None
         self.program = program or self.program
-        if is_connected == (was_connected is not None):
+        if is_connected == was_connected:
             return
         self.connected_since = asyncio.get_running_loop().time() if is_connected else None
         if not is_connected:

@@ -36,7 +36,8 @@ def record(incident: Incident, pace: Pace, binary: Path | None) -> Recording:
     )
     with cluster:
         leader = cluster.wait_for_leader()
-        victim = next(each for each in cluster if (each is leader) is incident.targets_leader)
+        followers = (each for each in cluster if each is not leader)
+        victim = leader if incident.targets_leader else next(followers)
         with load_on(cluster.endpoints) as load, recording(cluster, pace.scrape_every) as recorded:
             recorded.victim = victim.name
             time.sleep(pace.before)
