@@ -237,7 +237,8 @@ class GoFlags(click.Command):
             source = ctx.get_parameter_source(name or "")
             if name in false_flags or source is ParameterSource.COMMANDLINE:
                 session_flags[name or ""] = value
-                typed |= {name} if value else set()  # a script may pass an unset variable
+                if value:  # a script may pass an unset variable
+                    typed.add(name)
             elif source is ParameterSource.ENVIRONMENT:
                 session_flags.setdefault(name or "", value)
         for name, other in _OVERRIDES.items():

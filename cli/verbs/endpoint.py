@@ -37,7 +37,8 @@ class EndpointVerb(Verb):
         self.params.append(_cluster_flag())
 
     def invoke(self, ctx: click.Context) -> Any:
-        ctx.params[CLUSTER] |= (ctx.parent is not None and ctx.parent.params.get(CLUSTER)) or False
+        if ctx.parent is not None and ctx.parent.params.get(CLUSTER):
+            ctx.params[CLUSTER] = True
         return super().invoke(ctx)
 
 

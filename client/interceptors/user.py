@@ -163,7 +163,8 @@ class _CallBoundary(_Boundary):
             response = yield from self._proceed(inner)
         except BaseException as error:
             was_interrupted = inner.attempt > 0 and _is_interruption(error)
-            self._may_have_written |= writes and (was_interrupted or admits_write(error))
+            if writes and (was_interrupted or admits_write(error)):
+                self._may_have_written = True
             raise
         finally:
             exposed.endpoint = call.endpoint = inner.endpoint
@@ -214,7 +215,8 @@ class _AttemptBoundary(_Boundary):
                 self._may_have_written, self._ambiguous = True, copy(failed)
             raise
         except BaseException as error:
-            self._may_have_written |= writes and _is_interruption(error)
+            if writes and _is_interruption(error):
+                self._may_have_written = True
             raise
         self._may_have_written |= writes
         self._note_range(inner.request, response)

@@ -113,7 +113,8 @@ class KeyWindows:
 
     def _record(self, start: bytes, page: RangeResponse) -> None:
         first, last, read = page.kvs[0].key, page.kvs[-1].key, len(page.kvs)
-        self._are_keys_text &= _valid_start(first + last).encode() == first + last
+        if _valid_start(first + last).encode() != first + last:
+            self._are_keys_text = False
         self._keys_until = {end: n - read for end, n in self._keys_until.items() if n > read}
         with_gap = max(0, WINDOW_PAGES * (_number(last) - _number(start)))
         self._width = max(0, WINDOW_PAGES * (_number(last) - _number(first))) or with_gap

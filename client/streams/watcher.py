@@ -208,7 +208,8 @@ class Watcher:
             self.next_revision, starts_early=self.is_unblocking
         )
         request.progress_notify = True  # they keep the position current (progress.py)
-        request.fragment |= self._may_fragment and self.has_large_events
+        if self._may_fragment and self.has_large_events:
+            request.fragment = True
         return request
 
     def accept(self, watch_id: int, header: ResponseHeader) -> None:
@@ -284,7 +285,8 @@ class Watcher:
         dropping it would only make the server send it again. An incomplete revision does not count
         toward the limit, because a revision that exceeds the limit could then never be delivered.
         """
-        self.has_large_events |= size_bytes >= LARGE_EVENT_BYTES * max(1, len(events))
+        if size_bytes >= LARGE_EVENT_BYTES * max(1, len(events)):
+            self.has_large_events = True
         if delivered := bisect_left(events, self.next_revision, key=_revision_of):
             events = events[delivered:]
         if events or self._incomplete:

@@ -129,7 +129,8 @@ class Catalog(Scan):
                         if (identity := (entry.kind, entry.thing, entry.name)) not in seen:
                             seen.add(identity)
                             section.add([entry])
-                    section.is_truncated |= left <= 0 and page.more
+                    if left <= 0 and page.more:
+                        section.is_truncated = True
                     yield
                 if left <= 0:
                     break

@@ -175,7 +175,8 @@ class StreamReader:
             connection.abort()
             if is_same_cluster and response.status == HTTPStatus.GONE:
                 context.report_removed()
-            is_early |= is_same_cluster and response.status == HTTPStatus.NOT_FOUND
+            if is_same_cluster and response.status == HTTPStatus.NOT_FOUND:
+                is_early = True
             failures.append(f"{url}: {_failure_reason(response, is_same_cluster=is_same_cluster)}")
         self._failed("; ".join(failures) or "the member has no peer URL", is_early=is_early)
         return None

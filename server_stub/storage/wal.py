@@ -269,7 +269,8 @@ class Wal:
         frames = self._append_entries(segment, entries) if entries else []
         must_sync = bool(entries)
         if changed and hard_state is not None:
-            must_sync |= hard_state.term != state.term or hard_state.vote != state.vote
+            if hard_state.term != state.term or hard_state.vote != state.vote:
+                must_sync = True
             frames.append(self._encoder.frame(RecordType.STATE, hard_state.SerializeToString()))
             self._state = raftpb.HardState()
             self._state.CopyFrom(hard_state)

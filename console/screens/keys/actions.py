@@ -96,7 +96,8 @@ async def _next_part(plan: Plan, inspector: Inspector, choices: Choices) -> _Par
             verdict = await inspector.assess(change)
             if allowed := choices.resolve(change, verdict):
                 part.changes.append(allowed)
-                part.needs_word |= verdict.risk is not None or requires_word(change, plan.origin)
+                if verdict.risk is not None or requires_word(change, plan.origin):
+                    part.needs_word = True
             else:
                 part.withheld += 1
     return part
