@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, cast
+from typing import Any, Final, cast
 
 from .api import (
     Action,
@@ -17,9 +17,9 @@ from .api import (
     RequestKind,
     Safeguards,
 )
+from .budget import Budget
 
-if TYPE_CHECKING:
-    from .health_aware.picker import Picker
+_NO_PICKERS: Final = (None,) * len(RequestKind)
 
 
 def is_request_aware(balancer: object) -> bool:
@@ -36,15 +36,33 @@ def balances_addresses(balancer: Balancer) -> bool:
     return hasattr(type(balancer), name) and bool(getattr(balancer, name))
 
 
-def pickers_of(balancer: Balancer) -> Sequence[Picker | None]:
+class SharesWithDriver:
+    """The base class of ``health_aware``, which shares two objects with the driver.
+
+    They are private, so that no attribute of an application's subclass collides with them.
+    """
+
+    _published_pickers: Sequence[Any] = _NO_PICKERS  # a subclass may skip __init__
+
+    def __init__(self, budget: Budget, pickers: Sequence[Any]) -> None:
+        self._shared_budget = budget
+        self._published_pickers = pickers
+
+
+def budget_of(balancer: Balancer) -> Budget | None:
+    """Return the budget that also pays for the driver's extra work, even through a wrapper."""
+    budget = getattr(balancer, "_shared_budget", None)
+    return budget if isinstance(budget, Budget) else None
+
+
+def pickers_of(balancer: Balancer) -> Sequence[Any]:
     """Return the list in which ``health_aware`` publishes a picker for each kind of request.
 
     Any other balancer sees every pick and outcome, including a wrapper with ``__getattr__``.
     """
-    name = "_published_pickers"
-    none: Sequence[Picker | None] = [None] * len(RequestKind)
-    # A subclass that replaces every method may have skipped super().__init__()
-    return getattr(balancer, name, none) if hasattr(type(balancer), name) else none
+    if issubclass(type(balancer), SharesWithDriver):  # a proxy can deceive isinstance
+        return cast("SharesWithDriver", balancer)._published_pickers
+    return _NO_PICKERS
 
 
 def holds_request(balancer: Balancer, request: PickInfo, now: float) -> bool:

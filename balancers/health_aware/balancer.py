@@ -7,6 +7,7 @@ from functools import partial
 from random import Random
 from typing import Final
 
+from ..adapter import SharesWithDriver
 from ..api import (
     Action,
     Consistency,
@@ -22,11 +23,10 @@ from ..api import (
 )
 from .legacy import LegacyBridge
 from .options import HealthAwareOptions
-from .picker import Picker
 from .policy import Policy
 
 
-class HealthAware:
+class HealthAware(SharesWithDriver):
     """Balancer that routes by leadership, latency and load, and avoids unhealthy members.
 
     A subclass may override :meth:`update`, :meth:`pick` and :meth:`done`, or their request-aware
@@ -44,8 +44,7 @@ class HealthAware:
         self.__bridge = LegacyBridge(self, policy)
         self.__route: Policy | LegacyBridge = policy
         """The receiver of requests: the bridge only if ``pick`` or ``done`` is overridden."""
-        self._shared_budget = policy.members.budget
-        """The driver pays for its own extra work from the same budget."""
+        SharesWithDriver.__init__(self, policy.members.budget, policy.pickers.by_kind)
 
     @property
     def safeguards(self) -> Safeguards:
@@ -62,11 +61,6 @@ class HealthAware:
             getattr(getattr(self, name), "__func__", None) is getattr(HealthAware, name)
             for name in _INTERFACE
         )
-
-    @property
-    def _published_pickers(self) -> Sequence[Picker | None]:
-        """The picker for each kind of request, which the driver asks first (picker.py)."""
-        return self.__policy.pickers.by_kind
 
     def update_for(self, event: RequestAwareEvent, now: float) -> Sequence[RequestAwareAction]:
         """Handle any event. Those of the original interface pass through :meth:`update`.

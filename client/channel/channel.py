@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from ...balancers import api
 from ...balancers.adapter import (
     as_request_aware,
+    budget_of,
     has_ejected,
     holds_request,
     is_request_aware,
@@ -43,6 +44,7 @@ from .state_changes import StateChanges, cause_of, describe_outcome, has_changed
 from .subchannel import Runtime, State, Subchannel, streams_on
 
 if TYPE_CHECKING:
+    from ...balancers.health_aware.picker import Picker
     from ..auth.login import Login
     from ..auth.sources import Source
 
@@ -73,15 +75,15 @@ class Channel:
         self._balancer = balancer
         self._aware = as_request_aware(balancer)
         """The balancer, behind an adapter if it is not request-aware."""
-        self._pickers = pickers_of(balancer)
+        self._pickers: Sequence[Picker | None] = pickers_of(balancer)
         self._unreported = 0
         """The successes that a picker has taken since the last report to the hedge policy."""
         self.safeguards: api.Safeguards = getattr(self._aware, "safeguards", api.Safeguards())
         self.reads_headers = is_request_aware(balancer) or cluster_id is not None
         """Whether anything needs the headers of responses."""
-        shared = getattr(balancer, "_shared_budget", None)
-        self.budget = budget = shared if isinstance(shared, Budget) else Budget(_draw)
-        self._measures_latency = budget is not shared
+        shared = budget_of(balancer)
+        self.budget = budget = Budget(_draw) if shared is None else shared
+        self._measures_latency = shared is None
         self.hedges = HedgePolicy(self.safeguards.hedge_ratio, budget)
         self._zone = zone
         self._clock = clock
