@@ -91,7 +91,7 @@ class AsyncClient(AsyncNamespace):
 
             self.config = redirect(self.config, active)
         core, prefix = AsyncCore.of(self.config), self.config.namespace
-        core.client = weakref.ref(self)
+        core.shared.client = weakref.ref(self)
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
         isolation.clients.add(self)
@@ -135,7 +135,7 @@ class AsyncClient(AsyncNamespace):
         runtime.discard_connections()
         fresh = core.duplicate(runtime.endpoint_set.current_config())
         fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
-        fresh.client = core.root.client
+        fresh.shared.client = core.shared.client
         for part in list(core.parts):
             part.move(fresh)
 
@@ -401,12 +401,12 @@ class AsyncClient(AsyncNamespace):
                 0 leaves everything to expire.
         """
         allowed_seconds = closing_seconds(timeout)
-        root, call = self._core.root, CloseCall(allowed_seconds)
-        terms = list(root.terms)
-        if root.close_call is None:
-            root.close_call = call if terms else None
+        shared, call = self._core.shared, CloseCall(allowed_seconds)
+        terms = list(shared.terms)
+        if shared.close_call is None:
+            shared.close_call = call if terms else None
         elif timeout is None and not any(term.is_caller for term in terms):
-            await root.close_call.wait()  # the end of a `with` block must not cut its wait short
+            await shared.close_call.wait()  # the end of a `with` block must not cut its wait short
         try:
             await self._close_within(allowed_seconds)
         finally:

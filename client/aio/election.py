@@ -169,7 +169,7 @@ class AsyncElection:
             environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS
         )
         while True:
-            self._core.check_not_closing()
+            self._core.shared.check_not_closing()
             leadership = self.campaign(value, ttl=ttl)
             leadership._on_queued = on_queued
             try:
@@ -179,7 +179,7 @@ class AsyncElection:
                 if not (is_lost or waits_out(error, f"election {self._full_name}")):
                     raise
                 on_retry(error)
-            await back_off(backoff.next_seconds(), lambda: self._core.closing)
+            await back_off(backoff.next_seconds(), lambda: self._core.shared.closing)
 
     @property
     def _full_name(self) -> str:

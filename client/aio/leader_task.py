@@ -54,7 +54,7 @@ class AsyncLeaderTask:
         work: Callable[[AsyncLeadership], Awaitable[object]],
     ) -> None:
         self._core = core
-        self._client = core.root.client()
+        self._client = core.shared.client()
         """Keeps the client from being collected, which would end the task silently."""
         self._observer = core.caller.observer
         self._name = name

@@ -61,7 +61,7 @@ class ReservedKey:
             if earlier._is_deleting and not earlier.is_gone:
                 await earlier.delete(None)
                 earlier.mark_gone()
-            elif self._core.claims.get(self._full_name) is earlier and not earlier.is_gone:
+            elif self._core.shared.claims.get(self._full_name) is earlier and not earlier.is_gone:
                 return False
             else:
                 earlier.free()
@@ -70,7 +70,7 @@ class ReservedKey:
     def _reserve_or_find(self) -> ReservedKey:
         """Reserve the name if it is free, and return the object that has it."""
         name = self._full_name
-        owner: ReservedKey = self._core.claims.setdefault(name, self)
+        owner: ReservedKey = self._core.shared.claims.setdefault(name, self)
         if owner is self:
             self._reservation.append(name)
             self._may_exist = True
@@ -79,7 +79,7 @@ class ReservedKey:
     def free(self) -> None:
         """Free the name for another claim on the same lease."""
         with suppress(IndexError):  # not reserved, or another thread is freeing it
-            self._core.claims.pop(self._reservation.pop(), None)
+            self._core.shared.claims.pop(self._reservation.pop(), None)
             self._on_freed()
 
     def _on_freed(self) -> None: ...
@@ -132,7 +132,7 @@ class ReservedKey:
 
     async def _end_on_close(self, seconds: float) -> None:
         """Delete the key as the client closes, unless closing revokes the key's lease."""
-        if self.lease in self._core.leases or self.is_gone or not self._may_exist:
+        if self.lease in self._core.shared.leases or self.is_gone or not self._may_exist:
             return
         await self._delete(seconds)
         self.is_gone = self.current is not None  # otherwise an in-flight request may create it
@@ -156,7 +156,7 @@ class ReservedKey:
     @property
     def _has_name(self) -> bool:
         """Whether no later claim has the name. If one does, an existing key belongs to it."""
-        return not self.is_gone and self._core.claims.get(self._full_name, self) is self
+        return not self.is_gone and self._core.shared.claims.get(self._full_name, self) is self
 
     async def _commit(self, txn: Txn, timeout: Duration | None = None) -> TxnResult:
         return await self._core.run(commit_until_known(self._core.caller, txn, timeout))

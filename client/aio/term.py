@@ -53,8 +53,8 @@ class AsyncTerm:
     async def begin(self, campaign: Callable[[], Awaitable[AsyncLeadership]]) -> None:
         """Campaign until this client is elected."""
         self.leadership, self._has_begun = await campaign(), True
-        self._core.terms.add(self)
-        if closing := self._core.closing:  # close() has already listed the terms
+        self._core.shared.terms.add(self)
+        if closing := self._core.shared.closing:  # close() has already listed the terms
             self.stop(closing)
 
     def start(self, work: Work) -> None:
@@ -82,7 +82,7 @@ class AsyncTerm:
 
     @property
     def _close_call(self) -> CloseCall | None:
-        call: CloseCall | None = self._core.root.close_call
+        call: CloseCall | None = self._core.shared.close_call
         return call
 
     # Stopping
@@ -123,7 +123,7 @@ class AsyncTerm:
         await self.end()
         # The ClientClosed that follows may end the process, which would cut the closing short.
         # Another leader's function may be waiting for this caller, though.
-        is_awaited = any(term.is_working for term in list(self._core.terms))
+        is_awaited = any(term.is_working for term in list(self._core.shared.terms))
         if (call := self._close_call) and kind in (None, ClientClosed) and not is_awaited:
             await call.wait()
 
@@ -137,7 +137,7 @@ class AsyncTerm:
                 if self._has_kept_lease and (call := self._close_call) and call.seconds:
                     await self._resign_after_close(min(call.seconds, RELEASE_SECONDS))
         finally:
-            self._core.terms.discard(self)
+            self._core.shared.terms.discard(self)
             self._ended.set()
 
     async def _resign_after_close(self, seconds: float) -> None:

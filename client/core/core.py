@@ -1,9 +1,9 @@
-"""The state that a client shares with its namespaces and views."""
+"""The core of a client: what its namespaces, views and recipes use to reach etcd."""
 
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
 from functools import partial
@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, TypeAlias, TypeV
 from weakref import WeakSet, WeakValueDictionary
 
 from ...base import environment
-from ...base.ordered_set import OrderedSet
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
@@ -26,6 +25,7 @@ from ..metadata import override
 from ..runtime.clock import monotonic
 from ..runtime.flow import REQUIRE_LEADER, Metadata
 from ..tokens import tokens_in
+from .shared_state import SharedState
 
 if TYPE_CHECKING:  # imported on first use, because many applications open no stream
     from ..streams.keep_alive import KeepAliveMachine
@@ -50,6 +50,7 @@ class ClientCore(Generic[AnyPump]):
     def __init__(self, runtime: Runtime, caller: Caller) -> None:
         self.caller = caller
         """Sends the calls of this client, namespace or view."""
+        self._root_caller = caller
         self._own_caller = caller.internal()
         """Sends the calls of the shared streams, whose keys include any namespace prefix."""
         self._background = runtime
@@ -62,25 +63,9 @@ class ClientCore(Generic[AnyPump]):
         caller.channel.history.subscribe(
             partial(_on_history_change, caller.channel.history, self._watches, self._keep_alives)
         )
-        self.claims: dict[bytes, Any] = {}
-        """The locks and candidacies that may have a key, by its full key."""
-        self.leases: OrderedSet[Any] = OrderedSet()
-        """The leases that this client has granted and not revoked."""
-        self.terms: OrderedSet[Any] = OrderedSet()
-        """The terms of this client's leaders, which closing must stop and wait for."""
-        self.close_call: Any = None
-        """In the root, the first ``close`` that found any terms."""
-        self.client: Callable[[], object] = lambda: None
-        """In the root, a weak reference to the client, which closes when it is collected."""
+        self.shared = SharedState()
         self.parts: WeakSet[Any] = WeakSet()
         """The :class:`.ServiceBase` objects to rebind after a fork."""
-        self.root: Any = self
-        """The client's own core, without a namespace or the options of a view."""
-        self.sweeper: list[Any] = []
-        """The sweeper of leftover claims, once it is needed."""
-        self._claim_checks: list[ClaimChecks] = []
-        self._closed_by: ClientClosed | None = None
-        """Set in the root once closing begins. The channel stays open longer, for the releases."""
 
     def __copy__(self) -> Self:
         core = object.__new__(type(self))
@@ -102,6 +87,13 @@ class ClientCore(Generic[AnyPump]):
     def with_options(self, options: CallOptions) -> Self:
         """Return the core of a view."""
         return self._with_caller(self.caller.with_options(options))
+
+    def unscoped(self, metadata: Metadata | None = None) -> Self:
+        """Return a core without a namespace or a view's options, optionally with other metadata."""
+        root = self._with_caller(self._root_caller)
+        if metadata is None:
+            return root
+        return root.with_options(root.caller.options._replace(metadata=metadata))
 
     def like(self, other: ClientCore[Any]) -> Self:
         """Return this root core with the namespace and the options of another."""
@@ -194,8 +186,8 @@ class ClientCore(Generic[AnyPump]):
         caller = self._own_caller.with_options(options._replace(metadata=metadata))
         pump = self._pump(caller, rpc, machine, own)
         pump.subscribe(SUSPECT_RESTORE.subject, caller.channel.history.suspect)
-        if self.root._closed_by is not None:  # close() has already listed the pumps
-            machine.close(self.root._closed_by)
+        if self.shared.closing is not None:  # close() has already listed the pumps
+            machine.close(self.shared.closing)
         if is_named or metadata != options.metadata:  # these may differ for every web request
             machine.linger_seconds = 0.0
         else:
@@ -206,9 +198,9 @@ class ClientCore(Generic[AnyPump]):
     def claim_checks(self) -> ClaimChecks:
         """Return the checks of the client's held claims."""
         with self._lock:
-            if not self._claim_checks:
-                self._claim_checks.append(self.root._new_claim_checks())
-            return self._claim_checks[0]
+            if self.shared.claim_checks is None:
+                self.shared.claim_checks = self._new_claim_checks()
+            return self.shared.claim_checks
 
     @contextmanager
     def revoking(self, lease_id: int) -> Iterator[None]:
@@ -239,24 +231,13 @@ class ClientCore(Generic[AnyPump]):
             raise
         report()
 
-    @property
-    def closing(self) -> ClientClosed | None:
-        """The error with which closing ends the streams, or None before it does."""
-        closing: ClientClosed | None = self.root._closed_by
-        return closing
-
-    def check_not_closing(self) -> None:
-        """Raise ClientClosed once closing has begun, although unary calls still work."""
-        if closing := self.closing:
-            raise ClientClosed(*closing.args)
-
     def stop_terms(self, error: ClientClosed) -> list[Any]:
         """Tell the leaders' functions to stop, and return the terms to wait for.
 
         Watches end too, because a function may be blocked on one. Leases are still renewed.
         """
-        self.root._closed_by = error
-        terms = [] if self.caller.channel.closed else list(self.terms)
+        self.shared.closing = error
+        terms = [] if self.caller.channel.closed else list(self.shared.terms)
         for term in terms:
             term.stop(error)
         for pump in _alive(self._watches) if terms else ():
@@ -269,13 +250,13 @@ class ClientCore(Generic[AnyPump]):
         Their users have been notified of the loss by then. The lease of a leader whose function
         is still running is left out.
         """
-        self.root._closed_by = error
-        claims, leases = list(self.claims.values()), list(self.leases)
-        for checks in self._claim_checks:
+        self.shared.closing = error
+        claims, leases = list(self.shared.claims.values()), list(self.shared.leases)
+        if checks := self.shared.claim_checks:
             checks.close()
         for pump in self._pumps():
             pump.close(error)
-        in_use = {term.keep_lease() for term in list(self.terms)}
+        in_use = {term.keep_lease() for term in list(self.shared.terms)}
         return claims, [lease for lease in leases if lease not in in_use]
 
     def unanswered_error(

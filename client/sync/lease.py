@@ -64,8 +64,8 @@ class Lease:
     ) -> None:
         self._core = core
         self._caller, self._run = core.caller, core.run
-        self._context = core.caller.hook_context()
-        """The context variables for the checks of claims on this lease."""
+        self._context, self._metadata = core.caller.hook_context(), core.caller.options.metadata
+        """The context variables and the metadata for the checks of claims on this lease."""
         self._opening = opening
         self._revoke_on_exit = revoke_on_exit
         """False for a lease that was granted elsewhere and outlives this object."""
@@ -110,7 +110,7 @@ class Lease:
         machine, pump = self._core.for_leases()
         self._granted, self._renewal = granted, renewal
         if self._revoke_on_exit:
-            self._core.leases.add(self)
+            self._core.shared.leases.add(self)
         self._lost = LeaseLoss(renewal, self._refresh)
         self._lost.add_callback(partial(_report_loss, self._caller.observer, renewal, granted.ttl))
         self._caller.observer.lease_kept(renewal)
@@ -237,14 +237,14 @@ class Lease:
     @postponable
     def _end_later(self) -> None:
         """Stop renewing now, and revoke the lease in the background if necessary."""
-        if self not in self._core.leases:
+        if self not in self._core.shared.leases:
             return
         self._stop(LossReason.CLOSED)
         with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
             self._core.backlog.add(self._revoke_if_held)
 
     def _revoke_if_held(self) -> None:
-        if self in self._core.leases:
+        if self in self._core.shared.leases:
             self.revoke()
 
     def _end_on_close(self, seconds: float) -> None:
@@ -268,13 +268,13 @@ class Lease:
             with suppress(EtcdError):
                 self.revoke(timeout=self._core.backlog.timeout_seconds)
         finally:
-            if self in self._core.leases:
+            if self in self._core.shared.leases:
                 self._end_later()  # if the client is closed, the lease expires instead
 
     @property
     def _needs_revoking(self) -> bool:
         """Whether leaving the block must revoke the lease."""
-        return self in self._core.leases and self._renewal.loss is not LossReason.EXPIRED
+        return self in self._core.shared.leases and self._renewal.loss is not LossReason.EXPIRED
 
     def _stop(self, reason: LossReason) -> None:
         """Stop renewing the lease."""
@@ -288,7 +288,7 @@ class Lease:
 
     def _forget(self) -> None:
         """Exclude the lease from revocation on client close: it is gone, or must stay alive."""
-        self._core.leases.discard(self)
+        self._core.shared.leases.discard(self)
 
     def __repr__(self) -> str:
         granted = self._granted

@@ -76,9 +76,10 @@ class Sweeper:
     @classmethod
     def of(cls, core: SyncCore) -> Sweeper:
         """Return the sweeper that a client shares with its namespaces and views."""
-        if not core.sweeper:
-            core.sweeper.append(cls(core.root))  # if two threads get here, both use the first
-        sweeper: Sweeper = core.sweeper[0]
+        singletons = core.shared.singletons
+        if cls not in singletons:
+            singletons.setdefault(cls, cls(core.unscoped()))  # two threads both use the first
+        sweeper: Sweeper = singletons[cls]
         return sweeper
 
     def log_of(self, lease: Lease) -> ClaimLog:
@@ -146,7 +147,7 @@ class Sweeper:
     def _check_held(self, lease: Lease) -> set[bytes]:
         """Notify each claim on the lease whose key is gone, and return the keys of the others."""
         intact: set[bytes] = set()
-        for key, owner in self._core.claims.copy().items():
+        for key, owner in self._core.shared.claims.copy().items():
             if isinstance(owner, ReservedKey) and owner.lease is lease and (own := owner.current):
                 found = self._read(key, lease)
                 if found and found.create_revision == own.create_revision:
@@ -156,7 +157,7 @@ class Sweeper:
         return intact
 
     def _remove_late_write(self, lease: Lease, key: bytes, value: bytes) -> bool:
-        if key not in self._core.claims:  # otherwise a new claim takes the key over
+        if key not in self._core.shared.claims:  # otherwise a new claim takes the key over
             found = self._read(key, lease)
             if found and found.value == value:
                 self._delete(found, lease)
@@ -172,8 +173,7 @@ class Sweeper:
 
     def _core_of(self, lease: Lease) -> SyncCore:
         """Return a core without a namespace, and with any token that the lease's view has."""
-        options = self._core.caller.options._replace(metadata=lease._caller.options.metadata)
-        return self._core.with_options(options)
+        return self._core.unscoped(lease._metadata)
 
     # Scheduling
 

@@ -54,8 +54,8 @@ class Term:
     def begin(self, campaign: Callable[[], Leadership]) -> None:
         """Campaign until this client is elected."""
         self.leadership, self._has_begun = campaign(), True
-        self._core.terms.add(self)
-        if closing := self._core.closing:  # close() has already listed the terms
+        self._core.shared.terms.add(self)
+        if closing := self._core.shared.closing:  # close() has already listed the terms
             self.stop(closing)
 
     def start(self, work: Work) -> None:
@@ -83,7 +83,7 @@ class Term:
 
     @property
     def _close_call(self) -> CloseCall | None:
-        call: CloseCall | None = self._core.root.close_call
+        call: CloseCall | None = self._core.shared.close_call
         return call
 
     # Stopping
@@ -124,7 +124,7 @@ class Term:
         self.end()
         # The ClientClosed that follows may end the process, which would cut the closing short.
         # Another leader's function may be waiting for this caller, though.
-        is_awaited = any(term.is_working for term in list(self._core.terms))
+        is_awaited = any(term.is_working for term in list(self._core.shared.terms))
         if (call := self._close_call) and kind in (None, ClientClosed) and not is_awaited:
             call.wait()
 
@@ -138,7 +138,7 @@ class Term:
                 if self._has_kept_lease and (call := self._close_call) and call.seconds:
                     self._resign_after_close(min(call.seconds, RELEASE_SECONDS))
         finally:
-            self._core.terms.discard(self)
+            self._core.shared.terms.discard(self)
             self._ended.set()
 
     def _resign_after_close(self, seconds: float) -> None:

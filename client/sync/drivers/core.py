@@ -166,7 +166,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         def revoke_all(depth: int) -> None:
             others = self.reentrant_core(depth)
             lease: Any
-            for lease in list(self.leases):
+            for lease in list(self.shared.leases):
                 with suppress(EtcdError):
                     others.run(revoke(others.caller, lease.id, timeout=RELEASE_SECONDS))
 

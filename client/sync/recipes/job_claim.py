@@ -369,9 +369,9 @@ class JobClaim:
         # The claim's key is not unique here: workers of one client compete for the same job.
         name = b"job claim %x" % id(self)
         if txn is None:
-            self._core.claims.pop(name, None)
+            self._core.shared.claims.pop(name, None)
         else:
-            self._core.claims[name] = self
+            self._core.shared.claims[name] = self
 
     def _end_on_close(self, seconds: float) -> None:
         """Release the job as the client closes."""

@@ -43,7 +43,7 @@ class Store:
     def end_layer(self, layer: int) -> None:
         """Make the recorded changes part of the state that each test starts with."""
         clients = list(isolation.clients)
-        held = [lease.id for client in clients for lease in list(client._core.leases)]
+        held = [lease.id for client in clients for lease in list(client._core.shared.leases)]
         self._call("end", layer=layer, held=held)
 
     def reset(self, dropped_layer: int | None = None) -> None:

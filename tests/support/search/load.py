@@ -141,7 +141,7 @@ def recording(world):
             note(CALLS)
 
     def on_close(core, _):
-        if core.root._closed_by is None:
+        if core.shared.closing is None:
             note(CLOSED)
 
     def on_request(_, stream):

@@ -144,7 +144,7 @@ def test_a_lost_lease_is_forgotten(server: LocalMember, direct: Client) -> None:
             client.leases.keep_alive_once(lease)
         assert lease.lost.is_set()
         _, pump = client._core.for_leases()
-        eventually(lambda: not client._core.leases and list(pump._callbacks) == ["history"])
+        eventually(lambda: not client._core.shared.leases and list(pump._callbacks) == ["history"])
 
 
 @pytest.mark.process

@@ -56,7 +56,7 @@ def test_a_key_that_cannot_be_deleted_is_deleted_in_the_background() -> None:
     assert one.work(OUTAGE, LOST, OUTAGE) == 4
     assert list(store.keys) == [AHEAD]
     assert one.claim._key.is_gone
-    assert one.core.claims == {}
+    assert one.core.shared.claims == {}
 
 
 @pytest.mark.parametrize("lost_response", [True, False])
@@ -74,7 +74,7 @@ def test_a_key_that_may_not_exist_is_deleted_in_the_background(lost_response: bo
     assert (KEY in store.keys) is lost_response
     one.work()
     assert store.keys == {}
-    assert one.core.claims == {}
+    assert one.core.shared.claims == {}
 
 
 def test_a_key_created_while_the_client_closes_is_deleted() -> None:
@@ -132,7 +132,7 @@ def test_releasing_again_does_not_wait_for_the_background() -> None:
     settle([one])
     assert store.keys == {}
     assert one.work() <= 1, "it is deleted already"
-    assert one.core.claims == {}
+    assert one.core.shared.claims == {}
 
 
 def test_the_next_claim_on_the_lease_deletes_the_key_of_the_last_one() -> None:
@@ -147,7 +147,7 @@ def test_the_next_claim_on_the_lease_deletes_the_key_of_the_last_one() -> None:
     one.work()
     assert KEY in store.keys, "the background deletion uses the earlier claim's fence"
     assert other.busy, "it joins the queue behind later clients"
-    assert one.core.claims == {KEY: other.claim._key}
+    assert one.core.shared.claims == {KEY: other.claim._key}
     store.delete(AHEAD)
     store.delete(b"job/behind")
     settle([other])
@@ -188,7 +188,7 @@ def test_a_key_that_was_never_created_is_not_deleted(error: EtcdError) -> None:
         run_next_timer(one.loop)
     assert isinstance(one.ended_by, type(error))
     assert one.work() == 0
-    assert one.core.claims == {}
+    assert one.core.shared.claims == {}
 
 
 def test_the_next_claim_fails_while_the_old_key_cannot_be_deleted() -> None:
@@ -199,10 +199,10 @@ def test_the_next_claim_fails_while_the_old_key_cannot_be_deleted() -> None:
     while other.busy:
         other.fail(DENIED)
     assert other.ended_by is DENIED
-    assert one.core.claims == {KEY: one.claim._key}
+    assert one.core.shared.claims == {KEY: one.claim._key}
     one.work()
     assert list(store.keys) == [AHEAD]
-    assert one.core.claims == {}
+    assert one.core.shared.claims == {}
 
 
 def test_a_key_in_use_is_not_deleted_for_the_next_claim() -> None:
@@ -221,7 +221,7 @@ def test_a_rejected_deletion_is_not_retried() -> None:
     assert one.work(LOST, DENIED) == 2
     assert KEY in store.keys
     assert not one.claim._key.is_gone
-    assert one.core.claims == {}, "the next claim finds the old key"
+    assert one.core.shared.claims == {}, "the next claim finds the old key"
 
 
 @pytest.mark.parametrize("closed", [ClientClosed("..."), RuntimeError("no running event loop")])
@@ -231,7 +231,7 @@ def test_nothing_runs_in_the_background_of_a_closed_client(closed: Exception) ->
     one.core.runtime.closed = closed
     time_out(one)
     assert not one.core.runtime.background
-    assert one.core.claims == {}
+    assert one.core.shared.claims == {}
 
 
 def test_an_owned_lease_is_revoked_in_the_background() -> None:
@@ -242,7 +242,7 @@ def test_an_owned_lease_is_revoked_in_the_background() -> None:
     one.start()
     settle([one])
     time_out(one)
-    assert one.core.claims == {}
+    assert one.core.shared.claims == {}
     one.work()
     assert 1 in store.gone
     assert list(store.keys) == [AHEAD]

@@ -79,7 +79,7 @@ def test_slow_claims_leave_half_of_the_time_for_the_leases(monkeypatch):
     claim, lease = Thing(clock, 100.0), Thing(clock, 1.0)
     client = Client("127.0.0.1:1")
     monkeypatch.setattr(client._caller, "now", lambda: clock[0])
-    client._core.claims[b"claim"] = claim
-    client._core.leases.add(lease)
+    client._core.shared.claims[b"claim"] = claim
+    client._core.shared.leases.add(lease)
     client.close(timeout=4)
     assert (claim.allowed, lease.allowed, lease.released) == (2.0, 2.0, True)

@@ -37,7 +37,7 @@ def assert_unused(harness):
     now, job = harness.loop.now, harness.take(harness.queue(1))
     assert (job.attempts, harness.loop.now) == (1, now)
     harness.leave(job)
-    assert (harness.folders, harness.core.claims) == ([], {})
+    assert (harness.folders, harness.core.shared.claims) == ([], {})
 
 
 @pytest.mark.parametrize("shares_lease", [False, True])
@@ -59,7 +59,7 @@ def test_an_exit_is_no_attempt(harness, error):
 
 def test_a_failure_during_an_exit_is_an_attempt(harness):
     harness.leave(harness.take(harness.queue(1)), BaseExceptionGroup("", [SystemExit(), OSError()]))
-    assert (harness.folders, harness.core.claims) == (FAILED, {})
+    assert (harness.folders, harness.core.shared.claims) == (FAILED, {})
 
 
 def test_earlier_attempts_still_count(harness):
@@ -147,7 +147,7 @@ def test_a_refund_is_applied_once(harness, lease_ended):
 def close(harness):
     """Close the streams and release the claims, as ``close()`` does before it revokes leases."""
     harness.core.close(ClientClosed("closed"))
-    for claim in list(harness.core.claims.values()):
+    for claim in list(harness.core.shared.claims.values()):
         harness.do(claim._end_on_close(1))
 
 

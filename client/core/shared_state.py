@@ -1,0 +1,38 @@
+"""The state of a client that its namespaces, views and recipes can change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from ...base.ordered_set import OrderedSet
+from ..errors import ClientClosed
+
+if TYPE_CHECKING:
+    from .claim_checks import ClaimChecks
+
+
+class SharedState:
+    """The leases, claims and terms that a client holds, and the progress of its closing."""
+
+    def __init__(self) -> None:
+        self.client: Callable[[], object] = lambda: None
+        """A weak reference to the client, which closes when it is collected."""
+        self.claims: dict[bytes, Any] = {}
+        """The locks and candidacies that may have a key, by its full key."""
+        self.leases: OrderedSet[Any] = OrderedSet()
+        """The leases that this client has granted and not revoked."""
+        self.terms: OrderedSet[Any] = OrderedSet()
+        """The terms of this client's leaders, which closing must stop and wait for."""
+        self.claim_checks: ClaimChecks | None = None
+        self.singletons: dict[type, Any] = {}
+        """The objects of which the recipes need one per client, by class."""
+        self.close_call: Any = None
+        """The first ``close`` that found any terms."""
+        self.closing: ClientClosed | None = None
+        """The error that ends the streams. The channel stays open longer, for the releases."""
+
+    def check_not_closing(self) -> None:
+        """Raise ClientClosed once closing has begun, although unary calls still work."""
+        if closing := self.closing:
+            raise ClientClosed(*closing.args)
