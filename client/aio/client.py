@@ -137,7 +137,7 @@ class AsyncClient(AsyncNamespace):
         fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
         fresh.shared.client = core.shared.client
         for part in list(core.parts):
-            part.move(fresh)
+            part._rebind(fresh)
 
     @property
     def _runtime(self) -> AsyncRuntime:

@@ -20,13 +20,10 @@ class ServiceBase(Generic[AnyCore]):
         self._bound_core = streams
         streams.parts.add(self)
 
-    def move(self, streams: AnyCore) -> None:
-        """Rebind this object to another core, and keep its namespace and options.
-
-        :meta private:
-        """
-        self._bound_core = streams.like(self._bound_core)
-        streams.parts.add(self)
+    def _rebind(self, core: AnyCore) -> None:
+        """Switch to another core, and keep this object's namespace and options."""
+        self._bound_core = core.like(self._bound_core)
+        core.parts.add(self)
 
     @property
     def _core(self) -> AnyCore:

@@ -138,7 +138,7 @@ class Client(Namespace):
         fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
         fresh.shared.client = core.shared.client
         for part in list(core.parts):
-            part.move(fresh)
+            part._rebind(fresh)
 
     @property
     def _runtime(self) -> SyncRuntime:

@@ -38,7 +38,6 @@ COVERED_BY = {
     "Transaction": "recipes_transactions",
 }
 EXEMPT = {"ServiceChannel"}  # Its methods are gRPC's channel interface.
-INTERNAL = {"move"}  # Part.move() rebinds an object after a fork. Applications do not call it.
 NOT_BEHAVIOR_TESTS = {"test_completeness", "test_timeouts"}
 
 
@@ -51,7 +50,7 @@ def unused(cls, subjects, receiver=""):
     folder = Path(__file__).parent
     paths = [path for subject in subjects.split() for path in folder.glob(f"test_{subject}.py")]
     source = "".join(p.read_text("utf-8") for p in paths if p.stem not in NOT_BEHAVIOR_TESTS)
-    return public_methods(cls) - INTERNAL - set(re.findall(rf"{receiver}\.(\w+)", source))
+    return public_methods(cls) - set(re.findall(rf"{receiver}\.(\w+)", source))
 
 
 def test_every_class_is_listed():

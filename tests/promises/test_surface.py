@@ -25,8 +25,17 @@ from tests.support.promises.interfaces import NAME_LISTS
 from tests.support.promises.typed_program import typed_program
 
 PACKAGE = "etcd_pinwheel"
+
+
+def without_move(table):
+    """Drop ``move(streams)``, a method marked as private that took the client's private core."""
+    if str(table.get("move")).startswith("(streams: "):
+        del table["move"]
+    return table
+
+
 RELEASES = {
-    path.stem.removeprefix("surface-"): json.loads(path.read_text())
+    path.stem.removeprefix("surface-"): json.loads(path.read_text(), object_hook=without_move)
     for path in sorted(PROMISES.glob("surface-*.json"))
 }
 # The records followed Call.subchannel into the channel's internals, although every release has

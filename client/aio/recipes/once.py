@@ -53,7 +53,7 @@ async def once(
             if await _retry_in_outage(core, what, partial(kv.count, task.done)):
                 return False
             if await _finish(work, term):
-                core.shared.check_not_closing()  # the work was told to stop, and may have returned early
+                core.shared.check_not_closing()  # the work may have stopped early
                 await _retry_in_outage(core, what, partial(_record, core, task, own_name))
                 return True
 

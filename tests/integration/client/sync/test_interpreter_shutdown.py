@@ -136,7 +136,7 @@ def test_every_method_is_listed():
         prefix + name
         for prefix, cls in SERVICES.items()
         for name in dir(cls)
-        if callable(getattr(cls, name)) and not name.startswith("_") and name != "move"
+        if callable(getattr(cls, name)) and not name.startswith("_")
     }
     assert methods - CALLS.keys() == set(NOT_UNARY.split())
 
