@@ -27,7 +27,6 @@ from typing import Final, Self
 
 from ...base import environment
 from ..arguments import Duration, Ttl, seconds
-from ..core.claim_checks import HeldKey
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import waits_out
 from ..errors import (
@@ -50,15 +49,16 @@ from ..runtime.clock import monotonic
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
 from ..streams import watch_machine as _watch_machine  # noqa: F401
-from ..streams.lease import open_until_known
 from ..streams.renewal import LossReason
-from ..streams.watch import WatchFilter, watch_after
+from ..streams.watch import WatchFilter
 from ..telemetry import losses
 from .claim_key import ClaimKey
-from .drivers.core import AsyncCore
 from .key_deletion import KeyDeletion
 from .lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .loss import AsyncLossSignal
+from .recipe_core import AsyncRecipeCore
+from .recipe_core.leases import ClaimCheck, dedicated_lease
+from .recipe_core.watches import watch_after
 from .watch import AsyncWatch
 
 DEFAULT_TTL_SECONDS: Final = 60
@@ -76,7 +76,7 @@ class AsyncClaim:
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         queue: LockQueue,
         value: KeyLike,
         ttl: Ttl | None,
@@ -93,7 +93,7 @@ class AsyncClaim:
         self._wait_seconds = math.inf if allowed_seconds is None else allowed_seconds
         self._has_own_lease = lease is None
         """Whether the lease is granted for this claim and revoked with it."""
-        self._lease = lease or AsyncLease(core, open_until_known(core.caller, to_ttl(ttl or 0)))
+        self._lease = lease or dedicated_lease(core, to_ttl(ttl or 0))
         self._key = ClaimKey(core, queue, self._lease, is_shared=lease is not None)
         self._begun = False
         """Whether ``open`` has been called."""
@@ -176,29 +176,19 @@ class AsyncClaim:
         self._raise_if_lost()
 
     def _start_checks(self, own: KeyValue) -> None:
-        caller, checks = self._core.caller, self._core.claim_checks()
-        held = HeldKey(
-            caller.full_key(own.key),
-            own.create_revision,
-            self._lease.ttl,
-            caller.options.metadata,
-            caller.hook_context(),
-            self._on_deleted,
-            self._on_unverified,
-        )
-        self._stop_checks = partial(checks.remove, held)
-        checks.add(held)
+        check = ClaimCheck(self._core, own, self._lease.ttl, self._on_deleted, self._on_unverified)
+        self._stop_checks = check.stop
+        check.start()
 
     def _seconds_to_wait(self) -> float:
         return self._wait_seconds
 
     async def _wait_for_turn(self, own: KeyValue) -> None:
         """Wait for the predecessors to leave, then reread the queue: they may have been waiters."""
-        caller = self._core.caller
         backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS)
         while True:
             try:
-                response = await self._core.run(commit(caller, self._queue.look(own)))
+                response = await self._core.call(commit, self._queue.look(own))
                 position = Position.of(response, own)
                 self._holder = position.holder
                 if position.own is None:
@@ -225,11 +215,7 @@ class AsyncClaim:
         self._seconds_left()  # raises if no time is left, as with a timeout of 0
         queue, ahead = self._queue, {kv.key for kv in position.ahead}
         keys = queue.rivals if len(ahead) > 1 else tuple(ahead)
-        deletions = [WatchFilter.NOPUT]
-        options = watch_after(
-            self._core.caller, position.revision, *keys, filters=deletions, notify_resumed=True
-        )
-        watch = AsyncWatch(self._core, options)
+        watch = watch_after(self._core, position.revision, *keys, filters=[WatchFilter.NOPUT])
         try:
             await watch.open()
             self._watch = watch  # from here on, losing the claim ends the wait

@@ -12,8 +12,8 @@ from ..operations.txn import commit_until_known
 from ..recipes.lock_queue import Joined, LockQueue, change, changed, leave
 from ..results import KeyValue, TxnResult
 from ..runtime.async_waiting import run_to_completion
-from .drivers.core import AsyncCore
 from .lease import AsyncLease
+from .recipe_core import AsyncRecipeCore
 from .reserved_key import ReservedKey
 from .sweeper import AsyncSweeper
 
@@ -26,7 +26,7 @@ class ClaimKey(ReservedKey):
     """
 
     def __init__(
-        self, core: AsyncCore, queue: LockQueue, lease: AsyncLease, *, is_shared: bool
+        self, core: AsyncRecipeCore, queue: LockQueue, lease: AsyncLease, *, is_shared: bool
     ) -> None:
         """``is_shared`` is true if the lease outlives the claim."""
         super().__init__(core, lease, queue.key_of)
@@ -79,9 +79,7 @@ class ClaimKey(ReservedKey):
         before, self._unconfirmed = self._unconfirmed, value
         txn = self._queue.join(self.lease.id, value)
         try:
-            response = await self._core.run(
-                commit_until_known(self._core.caller, txn, None, unanswered)
-            )
+            response = await self._core.call(commit_until_known, txn, None, unanswered)
         except (NotSent, Refused):
             self._unconfirmed = before
             raise

@@ -29,11 +29,11 @@ from ..recipes.lock_queue import LockQueue, prefix_of
 from ..results import KeyValue
 from ..runtime.async_waiting import call, check_callback, sleep, undone_by
 from ..runtime.clock import monotonic
-from ..streams.watch import watch_after
-from .drivers.core import AsyncCore
 from .leader_task import AsyncLeaderTask
 from .lease import AsyncLease
 from .lock import AsyncLeadership, read_holder
+from .recipe_core import AsyncRecipeCore
+from .recipe_core.watches import watch_after
 from .release import back_off
 from .term import AsyncTerm
 from .watch import AsyncWatch
@@ -47,7 +47,7 @@ MAX_BACKOFF_SECONDS: Final = 5.0
 class AsyncElection:
     """A named leader election. Create it with :meth:`AsyncClient.election`."""
 
-    def __init__(self, core: AsyncCore, name: KeyLike) -> None:
+    def __init__(self, core: AsyncRecipeCore, name: KeyLike) -> None:
         self._core = core
         self._prefix = prefix_of(name)
         self.name = to_bytes(name)
@@ -222,7 +222,7 @@ class AsyncLeaderWatch:
     compacted, or the cluster is restored from a snapshot, the iterator skips to the current leader.
     """
 
-    def __init__(self, core: AsyncCore, prefix: bytes) -> None:
+    def __init__(self, core: AsyncRecipeCore, prefix: bytes) -> None:
         self._core = core
         self._prefix = prefix
         self._backoff = BackoffSequence(environment.new_random())
@@ -364,9 +364,9 @@ class AsyncLeaderWatch:
 
         A restored store that has caught up with its former revision resumes the watch normally.
         """
-        read = range_(self._core.caller, self._prefix, prefix=True, revision=self.revision)
         try:
-            is_valid = self._state.matches(await self._core.run(read))
+            found = await self._core.call(range_, self._prefix, prefix=True, revision=self.revision)
+            is_valid = self._state.matches(found)
         except (Compacted, FutureRevision):
             is_valid = False
         if not is_valid:
@@ -395,12 +395,8 @@ class AsyncLeaderWatch:
 
     async def _start(self) -> None:
         """Read all candidates and watch for changes after that revision."""
-        caller = self._core.caller
-        found = await self._core.run(range_(caller, self._prefix, prefix=True))
-        options = watch_after(
-            caller, found.revision, self._prefix, prefix=True, notify_resumed=True
-        )
-        watch = AsyncWatch(self._core, options)
+        found = await self._core.call(range_, self._prefix, prefix=True)
+        watch = watch_after(self._core, found.revision, self._prefix, prefix=True)
         await watch.open()
         earlier, self._watch = self._watch, watch
         self._has_update = self._state.replace(found, found.revision)

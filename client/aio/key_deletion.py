@@ -6,7 +6,6 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from ..core.key_watch import KeyWatch
 from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed, Compacted
 from ..operations.kv import range_
@@ -14,8 +13,9 @@ from ..results import KeyValue
 from ..runtime.async_waiting import sleep
 from ..runtime.contexts import variables_of
 from ..streams.release import retry_delay
-from ..streams.watch import WatchFilter, watch_after
-from .drivers.core import AsyncCore
+from ..streams.watch import WatchFilter
+from .recipe_core import AsyncRecipeCore
+from .recipe_core.watches import KeyWatch, watch_key
 
 RETRY_DELAY_SECONDS: Final = 1.0
 
@@ -30,7 +30,7 @@ class KeyDeletion:
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         own: KeyValue,
         on_deleted: Callable[[BaseException | None], None],
         on_unverified: Callable[[Exception], None] | None = None,
@@ -45,10 +45,10 @@ class KeyDeletion:
 
     def start(self, after_revision: int) -> None:
         """Watch for a deletion after a revision at which the key existed."""
-        caller, filters = self._core.caller, [WatchFilter.NOPUT]
-        options = watch_after(caller, after_revision, self._own.key, filters=filters)
-        deleted = partial(self._on_deleted, None)
-        self._watch = KeyWatch(self._core, options, deleted, self._restart)
+        deleted, filters = partial(self._on_deleted, None), [WatchFilter.NOPUT]
+        self._watch = watch_key(
+            self._core, after_revision, self._own.key, deleted, self._restart, filters=filters
+        )
 
     def stop(self) -> None:
         """Cancel the watch and stop reporting."""
@@ -68,9 +68,9 @@ class KeyDeletion:
     async def _read_again(self, error: Exception | None) -> None:
         if not isinstance(error, Compacted):  # an idle watch often falls behind a compaction
             await sleep(RETRY_DELAY_SECONDS)
-        channel, revision = self._core.caller.channel, 0
+        core, revision = self._core, 0
         refusal: Exception | None = None
-        while not (self._stopped or channel.closed):
+        while not (self._stopped or core.closed):
             try:
                 revision = await self._revision_if_exists()
                 break
@@ -83,14 +83,14 @@ class KeyDeletion:
             return
         if revision:
             self.start(revision)
-        elif refusal is not None and not channel.closed:
+        elif refusal is not None and not core.closed:
             self._on_unverified(refusal)
         else:
-            self._on_deleted(channel.closed or error)
+            self._on_deleted(core.closed or error)
 
     async def _revision_if_exists(self) -> int:
         """Return the store's revision if the key still exists, or 0 if it does not."""
         with variables_of(self._context):
-            found = await self._core.run(range_(self._core.caller.internal(), self._own.key))
+            found = await self._core.internal().call(range_, self._own.key)
         exists = found.kvs and found[0].create_revision == self._own.create_revision
         return found.revision if exists else 0

@@ -19,8 +19,8 @@ from ..runtime import events
 from ..runtime.async_background import Background
 from ..runtime.async_waiting import Event, cleanup, postponable, result_of, sleep, undone_by
 from ..runtime.clock import monotonic
-from .drivers.core import AsyncCore
 from .lock import AsyncLeadership
+from .recipe_core import AsyncRecipeCore
 from .term import AsyncTerm
 
 FIRST_BACKOFF_SECONDS: Final = 0.5
@@ -48,7 +48,7 @@ class AsyncLeaderTask:
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         name: str,
         campaign: Campaign,
         work: Callable[[AsyncLeadership], Awaitable[object]],

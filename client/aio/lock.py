@@ -18,8 +18,8 @@ from ..runtime.async_waiting import Condition, postponable, running, shielded, u
 from ..runtime.clock import monotonic
 from ..streams.renewal import LossReason
 from .claim import AsyncClaim, AsyncClaimLoss, acquire_timeout_error
-from .drivers.core import AsyncCore
 from .lease import AsyncLease
+from .recipe_core import AsyncRecipeCore
 
 
 class AsyncLockClaim(AsyncClaim):
@@ -77,7 +77,7 @@ class AsyncLock:
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         queue: LockQueue,
         value: KeyLike,
         ttl: Ttl | None,
@@ -350,10 +350,12 @@ class AsyncLeadership(AsyncClaim):
         await self._release(timeout)
 
 
-async def read_holder(core: AsyncCore, prefix: bytes, timeout: Duration | None) -> KeyValue | None:
+async def read_holder(
+    core: AsyncRecipeCore, prefix: bytes, timeout: Duration | None
+) -> KeyValue | None:
     """Read the key of a lock's holder or an election's leader, or None if there is none."""
-    oldest = range_(
-        core.caller,
+    found = await core.call(
+        range_,
         prefix,
         prefix=True,
         sort_by="create_revision",
@@ -361,5 +363,4 @@ async def read_holder(core: AsyncCore, prefix: bytes, timeout: Duration | None) 
         limit=1,
         timeout=timeout,
     )
-    found = await core.run(oldest)
     return found.kvs[0] if found.kvs else None

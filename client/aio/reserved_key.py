@@ -11,8 +11,8 @@ from ..operations import kv
 from ..operations.txn import Txn, commit_until_known
 from ..recipes.lock_queue import find, found_on, leave
 from ..results import KeyValue, TxnResult
-from .drivers.core import AsyncCore
 from .lease import AsyncLease
+from .recipe_core import AsyncRecipeCore
 from .release import unless_rejected
 
 
@@ -27,7 +27,9 @@ class ReservedKey:
     Every deletion is conditional on the create revision, so a delayed one spares the next claim.
     """
 
-    def __init__(self, core: AsyncCore, lease: AsyncLease, name_of: Callable[[int], bytes]) -> None:
+    def __init__(
+        self, core: AsyncRecipeCore, lease: AsyncLease, name_of: Callable[[int], bytes]
+    ) -> None:
         """``name_of`` returns the key for a lease ID."""
         self.current: KeyValue | None = None
         """The key as last read, or None if it is not known to exist."""
@@ -145,8 +147,7 @@ class ReservedKey:
             # Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete.
             # That is safe while the name is reserved for this claim.
             if self._has_name:
-                deletion = kv.delete(self._core.caller, self.name, timeout=timeout, retry="safe")
-                await self._core.run(deletion)
+                await self._core.call(kv.delete, self.name, timeout=timeout, retry="safe")
 
     async def _find(self, timeout: Duration | None) -> KeyValue | None:
         """Read the key after a request to create it got no response."""
@@ -159,4 +160,4 @@ class ReservedKey:
         return not self.is_gone and self._core.shared.claims.get(self._full_name, self) is self
 
     async def _commit(self, txn: Txn, timeout: Duration | None = None) -> TxnResult:
-        return await self._core.run(commit_until_known(self._core.caller, txn, timeout))
+        return await self._core.call(commit_until_known, txn, timeout)

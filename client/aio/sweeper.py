@@ -31,8 +31,8 @@ from ..runtime import events
 from ..runtime.async_waiting import Condition, postponable
 from ..runtime.clock import monotonic
 from ..runtime.contexts import variables_of
-from .drivers.core import AsyncCore
 from .lease import AsyncLease
+from .recipe_core import AsyncRecipeCore
 from .reserved_key import ReservedKey
 
 LATE_WRITE_DELAYS_SECONDS: Final = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2, *[5.0] * 23)
@@ -61,7 +61,7 @@ class AsyncSweeper:
     Its worker runs only while a check is scheduled.
     """
 
-    def __init__(self, core: AsyncCore) -> None:
+    def __init__(self, core: AsyncRecipeCore) -> None:
         self._core = core
         self._logs: WeakKeyDictionary[AsyncLease, ClaimLog] = WeakKeyDictionary()
         self._holds: dict[bytes, tuple[AsyncLease, int]] = {}
@@ -73,7 +73,7 @@ class AsyncSweeper:
         self._is_running = False
 
     @classmethod
-    def of(cls, core: AsyncCore) -> AsyncSweeper:
+    def of(cls, core: AsyncRecipeCore) -> AsyncSweeper:
         """Return the sweeper that a client shares with its namespaces and views."""
         singletons = core.shared.singletons
         if cls not in singletons:
@@ -131,7 +131,7 @@ class AsyncSweeper:
         """Report the lease's claims that no longer exist, and delete its revived claims."""
         core, log = self._core_of(lease), self._logs[lease]
         intact = await self._check_held(lease)  # first, because listing needs more permissions
-        attached = await core.run(time_to_live(core.caller.internal(), lease.id, keys=True))
+        attached = await core.internal().call(time_to_live, lease.id, keys=True)
         is_conclusive = True
         for key in log.candidates(key for key in attached.keys if key not in intact):
             found = await self._read(key, lease)
@@ -163,14 +163,14 @@ class AsyncSweeper:
         return True
 
     async def _read(self, key: bytes, lease: AsyncLease) -> KeyValue | None:
-        found = await self._core.run(range_(self._core_of(lease).caller.internal(), key))
+        found = await self._core_of(lease).internal().call(range_, key)
         return found[0] if found.kvs and found[0].lease == lease.id else None
 
     def _delete(self, found: KeyValue, lease: AsyncLease) -> bool:
         """Start deleting a key. Return False if a claim has reserved its name."""
         return ReservedKey(self._core_of(lease), lease, lambda _: found.key).delete_leftover(found)
 
-    def _core_of(self, lease: AsyncLease) -> AsyncCore:
+    def _core_of(self, lease: AsyncLease) -> AsyncRecipeCore:
         """Return a core without a namespace, and with any token that the lease's view has."""
         return self._core.unscoped(lease._metadata)
 

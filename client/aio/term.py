@@ -21,14 +21,14 @@ from typing import Self, TypeVar
 
 from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed, EtcdError
-from ..operations.lease import revoke_until_known
 from ..runtime.async_background import Background, Work
 from ..runtime.async_waiting import Event, cleanup, run_until, running, shielded
 from ..streams.release import RELEASE_SECONDS
 from ..streams.renewal import LossReason
-from .drivers.core import AsyncCore
 from .lease import AsyncLease
 from .lock import AsyncLeadership
+from .recipe_core import AsyncRecipeCore
+from .recipe_core.leases import revoke_after_close
 from .release import CloseCall
 
 T = TypeVar("T")
@@ -40,7 +40,7 @@ class AsyncTerm:
     leadership: AsyncLeadership
     """Set by :meth:`begin`."""
 
-    def __init__(self, core: AsyncCore) -> None:
+    def __init__(self, core: AsyncRecipeCore) -> None:
         self._core = core
         self._runners: list[object] = []
         """The threads or tasks that the term depends on, which therefore must not wait for it."""
@@ -141,12 +141,7 @@ class AsyncTerm:
             self._ended.set()
 
     async def _resign_after_close(self, seconds: float) -> None:
-        closed, lease_id = self._core, self.leadership._lease.id
-        if not self.leadership._lease._needs_revoking:
-            return
-        with suppress(EtcdError):  # the lease expires instead
-            core = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
-            try:
-                await core.run(revoke_until_known(core.caller, lease_id, seconds))
-            finally:
-                await core.runtime.end()
+        lease = self.leadership._lease
+        if lease._needs_revoking:
+            with suppress(EtcdError):  # the lease expires instead
+                await revoke_after_close(self._core, lease.id, seconds)

@@ -95,6 +95,10 @@ class ClientCore(Generic[AnyPump]):
             return root
         return root.with_options(root.caller.options._replace(metadata=metadata))
 
+    def internal(self) -> Self:
+        """Return a core for the reads that the client makes by itself."""
+        return self._with_caller(self.caller.internal())
+
     def like(self, other: ClientCore[Any]) -> Self:
         """Return this root core with the namespace and the options of another."""
         core, options = self, other.caller.options
@@ -120,9 +124,14 @@ class ClientCore(Generic[AnyPump]):
 
     def begin(self) -> None:
         """Start connecting. Raises ClientClosed."""
-        if closed := self.caller.channel.closed:
+        if closed := self.closed:
             raise closed
         self._background.begin()
+
+    @property
+    def closed(self) -> ClientClosed | None:
+        """The error that calls raise once the connections are closed, or None until then."""
+        return self.caller.channel.closed
 
     @property
     def is_forked(self) -> bool:
@@ -133,6 +142,19 @@ class ClientCore(Generic[AnyPump]):
         """Raise ClientForked in a forked child."""
         if self.caller.channel.is_forked:
             self.caller.channel.check_open()
+
+    @property
+    def history_epoch(self) -> int:
+        """A number that grows whenever the cluster may have been restored or replaced."""
+        return self.caller.channel.history.epoch
+
+    def suspect_restore(self) -> None:
+        """Begin a new epoch, so that everything that was read before is verified."""
+        self.caller.channel.history.suspect()
+
+    def endpoint_urls(self) -> list[str]:
+        """Return the URLs of the endpoints in use."""
+        return list(self.caller.channel.view())
 
     def for_watches(
         self, *, require_leader: bool, stream: str = ""
@@ -237,7 +259,7 @@ class ClientCore(Generic[AnyPump]):
         Watches end too, because a function may be blocked on one. Leases are still renewed.
         """
         self.shared.closing = error
-        terms = [] if self.caller.channel.closed else list(self.shared.terms)
+        terms = [] if self.closed else list(self.shared.terms)
         for term in terms:
             term.stop(error)
         for pump in _alive(self._watches) if terms else ():

@@ -184,6 +184,14 @@ def grant_lease(
     return LeaseGrant(response.ID, response.TTL, Header.of(response.header))
 
 
+def grant_until_known(caller: Caller, ttl: Ttl, seconds: float) -> Flow[LeaseGrant]:
+    """Grant a lease, retrying after ambiguous failures. A surplus lease has no keys and expires."""
+    return until_known(
+        lambda left, ambiguous_failures: grant_lease(caller, ttl, 0, left, ambiguous_failures),
+        seconds,
+    )
+
+
 def revoke_until_known(
     caller: Caller, lease_id: int, timeout: Duration | None
 ) -> Flow[LeaseRevocation]:

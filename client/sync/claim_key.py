@@ -13,8 +13,8 @@ from ..operations.txn import commit_until_known
 from ..recipes.lock_queue import Joined, LockQueue, change, changed, leave
 from ..results import KeyValue, TxnResult
 from ..runtime.waiting import run_to_completion
-from .drivers.core import SyncCore
 from .lease import Lease
+from .recipe_core import RecipeCore
 from .reserved_key import ReservedKey
 from .sweeper import Sweeper
 
@@ -26,7 +26,9 @@ class ClaimKey(ReservedKey):
     snapshot restore can bring a deleted key back, so such keys are reported to the sweeper.
     """
 
-    def __init__(self, core: SyncCore, queue: LockQueue, lease: Lease, *, is_shared: bool) -> None:
+    def __init__(
+        self, core: RecipeCore, queue: LockQueue, lease: Lease, *, is_shared: bool
+    ) -> None:
         """``is_shared`` is true if the lease outlives the claim."""
         super().__init__(core, lease, queue.key_of)
         self._queue = queue
@@ -78,7 +80,7 @@ class ClaimKey(ReservedKey):
         before, self._unconfirmed = self._unconfirmed, value
         txn = self._queue.join(self.lease.id, value)
         try:
-            response = self._core.run(commit_until_known(self._core.caller, txn, None, unanswered))
+            response = self._core.call(commit_until_known, txn, None, unanswered)
         except (NotSent, Refused):
             self._unconfirmed = before
             raise

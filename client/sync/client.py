@@ -432,7 +432,7 @@ class Client(Namespace):
             # A job whose lease ends first uses up an attempt, so claims go first. They get only
             # part of the time, because revoking the leases releases far more.
             for group, part in ((claims, 0.5 if leases else 1.0), (leases, 1.0)):
-                if group and not self._caller.channel.closed:
+                if group and not self._core.closed:
                     releasing = ReleaseAll(group, part * max(deadline - now(), 0.0), now)
                     share(releasing.work, releasing.workers, releasing.seconds_left)
             wait_for_terms(terms, deadline, now)

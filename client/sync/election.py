@@ -30,11 +30,11 @@ from ..recipes.lock_queue import LockQueue, prefix_of
 from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import call, check_callback, sleep, undone_by
-from ..streams.watch import watch_after
-from .drivers.core import SyncCore
 from .leader_task import LeaderTask
 from .lease import Lease
 from .lock import Leadership, read_holder
+from .recipe_core import RecipeCore
+from .recipe_core.watches import watch_after
 from .release import back_off
 from .term import Term
 from .watch import Watch
@@ -48,7 +48,7 @@ MAX_BACKOFF_SECONDS: Final = 5.0
 class Election:
     """A named leader election. Create it with :meth:`Client.election`."""
 
-    def __init__(self, core: SyncCore, name: KeyLike) -> None:
+    def __init__(self, core: RecipeCore, name: KeyLike) -> None:
         self._core = core
         self._prefix = prefix_of(name)
         self.name = to_bytes(name)
@@ -223,7 +223,7 @@ class LeaderWatch:
     compacted, or the cluster is restored from a snapshot, the iterator skips to the current leader.
     """
 
-    def __init__(self, core: SyncCore, prefix: bytes) -> None:
+    def __init__(self, core: RecipeCore, prefix: bytes) -> None:
         self._core = core
         self._prefix = prefix
         self._backoff = BackoffSequence(environment.new_random())
@@ -365,9 +365,9 @@ class LeaderWatch:
 
         A restored store that has caught up with its former revision resumes the watch normally.
         """
-        read = range_(self._core.caller, self._prefix, prefix=True, revision=self.revision)
         try:
-            is_valid = self._state.matches(self._core.run(read))
+            found = self._core.call(range_, self._prefix, prefix=True, revision=self.revision)
+            is_valid = self._state.matches(found)
         except (Compacted, FutureRevision):
             is_valid = False
         if not is_valid:
@@ -396,12 +396,8 @@ class LeaderWatch:
 
     def _start(self) -> None:
         """Read all candidates and watch for changes after that revision."""
-        caller = self._core.caller
-        found = self._core.run(range_(caller, self._prefix, prefix=True))
-        options = watch_after(
-            caller, found.revision, self._prefix, prefix=True, notify_resumed=True
-        )
-        watch = Watch(self._core, options)
+        found = self._core.call(range_, self._prefix, prefix=True)
+        watch = watch_after(self._core, found.revision, self._prefix, prefix=True)
         watch.open()
         earlier, self._watch = self._watch, watch
         self._has_update = self._state.replace(found, found.revision)

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from ..core.key_watch import KeyWatch
 from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed, Compacted
 from ..operations.kv import range_
@@ -15,8 +14,9 @@ from ..results import KeyValue
 from ..runtime.contexts import variables_of
 from ..runtime.waiting import sleep
 from ..streams.release import retry_delay
-from ..streams.watch import WatchFilter, watch_after
-from .drivers.core import SyncCore
+from ..streams.watch import WatchFilter
+from .recipe_core import RecipeCore
+from .recipe_core.watches import KeyWatch, watch_key
 
 RETRY_DELAY_SECONDS: Final = 1.0
 
@@ -31,7 +31,7 @@ class KeyDeletion:
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         own: KeyValue,
         on_deleted: Callable[[BaseException | None], None],
         on_unverified: Callable[[Exception], None] | None = None,
@@ -46,10 +46,10 @@ class KeyDeletion:
 
     def start(self, after_revision: int) -> None:
         """Watch for a deletion after a revision at which the key existed."""
-        caller, filters = self._core.caller, [WatchFilter.NOPUT]
-        options = watch_after(caller, after_revision, self._own.key, filters=filters)
-        deleted = partial(self._on_deleted, None)
-        self._watch = KeyWatch(self._core, options, deleted, self._restart)
+        deleted, filters = partial(self._on_deleted, None), [WatchFilter.NOPUT]
+        self._watch = watch_key(
+            self._core, after_revision, self._own.key, deleted, self._restart, filters=filters
+        )
 
     def stop(self) -> None:
         """Cancel the watch and stop reporting."""
@@ -69,9 +69,9 @@ class KeyDeletion:
     def _read_again(self, error: Exception | None) -> None:
         if not isinstance(error, Compacted):  # an idle watch often falls behind a compaction
             sleep(RETRY_DELAY_SECONDS)
-        channel, revision = self._core.caller.channel, 0
+        core, revision = self._core, 0
         refusal: Exception | None = None
-        while not (self._stopped or channel.closed):
+        while not (self._stopped or core.closed):
             try:
                 revision = self._revision_if_exists()
                 break
@@ -84,15 +84,15 @@ class KeyDeletion:
             return
         if revision:
             self.start(revision)
-        elif refusal is not None and not channel.closed:
+        elif refusal is not None and not core.closed:
             self._on_unverified(refusal)
         else:
-            self._on_deleted(channel.closed or error)
+            self._on_deleted(core.closed or error)
 
     def _revision_if_exists(self) -> int:
         """Return the store's revision if the key still exists, or 0 if it does not."""
         with variables_of(self._context):
-            found = self._core.run(range_(self._core.caller.internal(), self._own.key))
+            found = self._core.internal().call(range_, self._own.key)
         exists = found.kvs and found[0].create_revision == self._own.create_revision
         return found.revision if exists else 0
 

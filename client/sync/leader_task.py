@@ -20,8 +20,8 @@ from ..runtime import events
 from ..runtime.background import Background
 from ..runtime.clock import monotonic
 from ..runtime.waiting import Event, cleanup, postponable, result_of, sleep, undone_by
-from .drivers.core import SyncCore
 from .lock import Leadership
+from .recipe_core import RecipeCore
 from .term import Term
 
 FIRST_BACKOFF_SECONDS: Final = 0.5
@@ -49,7 +49,7 @@ class LeaderTask:
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         name: str,
         campaign: Campaign,
         work: Callable[[Leadership], object],

@@ -19,8 +19,8 @@ from ..runtime.clock import monotonic
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
 from ..streams.renewal import LossReason
 from .claim import Claim, ClaimLoss, acquire_timeout_error
-from .drivers.core import SyncCore
 from .lease import Lease
+from .recipe_core import RecipeCore
 
 
 class LockClaim(Claim):
@@ -78,7 +78,7 @@ class Lock:
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         queue: LockQueue,
         value: KeyLike,
         ttl: Ttl | None,
@@ -349,10 +349,10 @@ class Leadership(Claim):
         self._release(timeout)
 
 
-def read_holder(core: SyncCore, prefix: bytes, timeout: Duration | None) -> KeyValue | None:
+def read_holder(core: RecipeCore, prefix: bytes, timeout: Duration | None) -> KeyValue | None:
     """Read the key of a lock's holder or an election's leader, or None if there is none."""
-    oldest = range_(
-        core.caller,
+    found = core.call(
+        range_,
         prefix,
         prefix=True,
         sort_by="create_revision",
@@ -360,7 +360,6 @@ def read_holder(core: SyncCore, prefix: bytes, timeout: Duration | None) -> KeyV
         limit=1,
         timeout=timeout,
     )
-    found = core.run(oldest)
     return found.kvs[0] if found.kvs else None
 
 

@@ -12,8 +12,8 @@ from ..operations import kv
 from ..operations.txn import Txn, commit_until_known
 from ..recipes.lock_queue import find, found_on, leave
 from ..results import KeyValue, TxnResult
-from .drivers.core import SyncCore
 from .lease import Lease
+from .recipe_core import RecipeCore
 from .release import unless_rejected
 
 
@@ -28,7 +28,7 @@ class ReservedKey:
     Every deletion is conditional on the create revision, so a delayed one spares the next claim.
     """
 
-    def __init__(self, core: SyncCore, lease: Lease, name_of: Callable[[int], bytes]) -> None:
+    def __init__(self, core: RecipeCore, lease: Lease, name_of: Callable[[int], bytes]) -> None:
         """``name_of`` returns the key for a lease ID."""
         self.current: KeyValue | None = None
         """The key as last read, or None if it is not known to exist."""
@@ -146,8 +146,7 @@ class ReservedKey:
             # Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete.
             # That is safe while the name is reserved for this claim.
             if self._has_name:
-                deletion = kv.delete(self._core.caller, self.name, timeout=timeout, retry="safe")
-                self._core.run(deletion)
+                self._core.call(kv.delete, self.name, timeout=timeout, retry="safe")
 
     def _find(self, timeout: Duration | None) -> KeyValue | None:
         """Read the key after a request to create it got no response."""
@@ -160,7 +159,7 @@ class ReservedKey:
         return not self.is_gone and self._core.shared.claims.get(self._full_name, self) is self
 
     def _commit(self, txn: Txn, timeout: Duration | None = None) -> TxnResult:
-        return self._core.run(commit_until_known(self._core.caller, txn, timeout))
+        return self._core.call(commit_until_known, txn, timeout)
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -32,8 +32,8 @@ from ..runtime import events
 from ..runtime.clock import monotonic
 from ..runtime.contexts import variables_of
 from ..runtime.waiting import Condition, postponable
-from .drivers.core import SyncCore
 from .lease import Lease
+from .recipe_core import RecipeCore
 from .reserved_key import ReservedKey
 
 LATE_WRITE_DELAYS_SECONDS: Final = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2, *[5.0] * 23)
@@ -62,7 +62,7 @@ class Sweeper:
     Its worker runs only while a check is scheduled.
     """
 
-    def __init__(self, core: SyncCore) -> None:
+    def __init__(self, core: RecipeCore) -> None:
         self._core = core
         self._logs: WeakKeyDictionary[Lease, ClaimLog] = WeakKeyDictionary()
         self._holds: dict[bytes, tuple[Lease, int]] = {}
@@ -74,7 +74,7 @@ class Sweeper:
         self._is_running = False
 
     @classmethod
-    def of(cls, core: SyncCore) -> Sweeper:
+    def of(cls, core: RecipeCore) -> Sweeper:
         """Return the sweeper that a client shares with its namespaces and views."""
         singletons = core.shared.singletons
         if cls not in singletons:
@@ -132,7 +132,7 @@ class Sweeper:
         """Report the lease's claims that no longer exist, and delete its revived claims."""
         core, log = self._core_of(lease), self._logs[lease]
         intact = self._check_held(lease)  # first, because listing needs more permissions
-        attached = core.run(time_to_live(core.caller.internal(), lease.id, keys=True))
+        attached = core.internal().call(time_to_live, lease.id, keys=True)
         is_conclusive = True
         for key in log.candidates(key for key in attached.keys if key not in intact):
             found = self._read(key, lease)
@@ -164,14 +164,14 @@ class Sweeper:
         return True
 
     def _read(self, key: bytes, lease: Lease) -> KeyValue | None:
-        found = self._core.run(range_(self._core_of(lease).caller.internal(), key))
+        found = self._core_of(lease).internal().call(range_, key)
         return found[0] if found.kvs and found[0].lease == lease.id else None
 
     def _delete(self, found: KeyValue, lease: Lease) -> bool:
         """Start deleting a key. Return False if a claim has reserved its name."""
         return ReservedKey(self._core_of(lease), lease, lambda _: found.key).delete_leftover(found)
 
-    def _core_of(self, lease: Lease) -> SyncCore:
+    def _core_of(self, lease: Lease) -> RecipeCore:
         """Return a core without a namespace, and with any token that the lease's view has."""
         return self._core.unscoped(lease._metadata)
 

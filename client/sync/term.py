@@ -22,14 +22,14 @@ from typing import Self, TypeVar
 
 from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed, EtcdError
-from ..operations.lease import revoke_until_known
 from ..runtime.background import Background, Work
 from ..runtime.waiting import Event, cleanup, run_until, running, shielded
 from ..streams.release import RELEASE_SECONDS
 from ..streams.renewal import LossReason
-from .drivers.core import SyncCore
 from .lease import Lease
 from .lock import Leadership
+from .recipe_core import RecipeCore
+from .recipe_core.leases import revoke_after_close
 from .release import CloseCall
 
 T = TypeVar("T")
@@ -41,7 +41,7 @@ class Term:
     leadership: Leadership
     """Set by :meth:`begin`."""
 
-    def __init__(self, core: SyncCore) -> None:
+    def __init__(self, core: RecipeCore) -> None:
         self._core = core
         self._runners: list[object] = []
         """The threads or tasks that the term depends on, which therefore must not wait for it."""
@@ -142,15 +142,10 @@ class Term:
             self._ended.set()
 
     def _resign_after_close(self, seconds: float) -> None:
-        closed, lease_id = self._core, self.leadership._lease.id
-        if not self.leadership._lease._needs_revoking:
-            return
-        with suppress(EtcdError):  # the lease expires instead
-            core = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
-            try:
-                core.run(revoke_until_known(core.caller, lease_id, seconds))
-            finally:
-                core.runtime.end()
+        lease = self.leadership._lease
+        if lease._needs_revoking:
+            with suppress(EtcdError):  # the lease expires instead
+                revoke_after_close(self._core, lease.id, seconds)
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -66,6 +66,15 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             raise_as_misuse(error)
         return self.runtime.run(flow)
 
+    def call(
+        self,
+        operation: Callable[Concatenate[Caller, P], Flow[T]],
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Coroutine[Any, Any, T]:
+        """Start an operation on the state that a recipe holds, and return its coroutine."""
+        return self.run(operation(self.caller, *args, **kwargs))
+
     async def iterate(
         self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
     ) -> AsyncIterator[T]:
@@ -114,10 +123,10 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         return super().close(error)
 
     async def _drain_backlog(self) -> None:
-        await drain(self.backlog, lambda: self.caller.channel.closed, self._blocked)
+        await drain(self.backlog, lambda: self.closed, self._blocked)
 
     async def _drain_blocked(self) -> None:
-        await drain(self._blocked, lambda: self.caller.channel.closed)
+        await drain(self._blocked, lambda: self.closed)
 
     async def share(self, work: Work, workers: int, seconds_left: Callable[[], float]) -> None:
         """Run the same work in several tasks. The work enforces its own deadline."""

@@ -24,9 +24,8 @@ from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import cleanup, run_to_completion, shielded, undone_by
 from ...runtime.clock import monotonic
 from ...stored_json import load_json
-from ..drivers.core import AsyncCore
-from ..kv import AsyncKV
 from ..lease import AsyncLease
+from ..recipe_core import AsyncRecipeCore, kv_of
 from ..sweeper import AsyncSweeper
 from .mirror import AsyncMirror
 
@@ -38,9 +37,9 @@ class AsyncBarrier:
     clientv3's ``recipes.Barrier``.
     """
 
-    def __init__(self, core: AsyncCore, name: KeyLike) -> None:
+    def __init__(self, core: AsyncRecipeCore, name: KeyLike) -> None:
         self._core = core
-        self._kv = AsyncKV(core)
+        self._kv = kv_of(core)
         self.name = to_bytes(name, "name")
         self._full_name = core.caller.full_key(self.name)
 
@@ -90,7 +89,7 @@ class AsyncBarrier:
         core = self._core
 
         async def undo(seconds: float | None = None) -> None:
-            await core.run(commit_until_known(core.caller, leave(self.name, revision), seconds))
+            await core.call(commit_until_known, leave(self.name, revision), seconds)
             AsyncSweeper.of(core).note_release(self._full_name, revision)
 
         try:
@@ -153,9 +152,9 @@ class AsyncDoubleBarrier:
     """
 
     def __init__(
-        self, core: AsyncCore, prefix: bytes, count: int, ttl: int, timeout: Duration | None
+        self, core: AsyncRecipeCore, prefix: bytes, count: int, ttl: int, timeout: Duration | None
     ) -> None:
-        self._kv = AsyncKV(core)
+        self._kv = kv_of(core)
         self._count = count
         self._wait_seconds = wait_seconds("timeout", timeout)
         self._arrivals = text_of(prefix) + "arrived/"

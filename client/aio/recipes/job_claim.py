@@ -37,14 +37,12 @@ from ...results import KeyValue, TxnResult
 from ...runtime import events
 from ...runtime.async_waiting import cleanup, shielded, sleep
 from ...runtime.clock import monotonic
-from ...streams.lease import open_until_known
-from ...streams.watch import watch_after
-from ..drivers.core import AsyncCore
-from ..kv import AsyncKV
 from ..lease import AsyncLease
+from ..recipe_core import AsyncRecipeCore, kv_of
+from ..recipe_core.leases import dedicated_lease
+from ..recipe_core.watches import watch_after
 from ..release import unless_rejected
 from ..sweeper import AsyncSweeper
-from ..watch import AsyncWatch
 from .job_dedup import look_up
 from .job_loss import AsyncJobLoss
 
@@ -64,7 +62,7 @@ class AsyncJobClaim:
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         keys: JobKeys,
         rules: RetryRules,
         worker: bytes,
@@ -72,7 +70,7 @@ class AsyncJobClaim:
         lease: AsyncLease | None,
     ) -> None:
         self._core = core
-        self._kv = AsyncKV(core)
+        self._kv = kv_of(core)
         self._keys = keys
         self._rules = rules
         self._worker = worker
@@ -121,7 +119,7 @@ class AsyncJobClaim:
         elif self.lease is None or self.lease.lost:
             await self._end_lease()
             self.lease = None
-            lease = AsyncLease(self._core, open_until_known(self._core.caller, self._dedicated_ttl))
+            lease = dedicated_lease(self._core, self._dedicated_ttl)
             self.lease = await lease.open()
 
     async def _take_free(self) -> Outlook:
@@ -223,10 +221,7 @@ class AsyncJobClaim:
     async def _wait_for_free(self, outlook: Outlook, deadline: float) -> None:
         """Wait until a job is added, is released or becomes due."""
         keys, free_at = self._keys, outlook.next_due
-        options = watch_after(
-            self._core.caller, outlook.revision, keys.prefix, prefix=True, notify_resumed=True
-        )
-        async with AsyncWatch(self._core, options) as watch:
+        async with watch_after(self._core, outlook.revision, keys.prefix, prefix=True) as watch:
             while (seconds := free_at - environment.wall_time()) > 0:
                 left = deadline - monotonic()
                 try:
@@ -316,7 +311,7 @@ class AsyncJobClaim:
         try:
             if candidates:
                 seconds = core.backlog.timeout_seconds
-                await core.run(commit_until_known(core.caller, candidates[0], seconds))
+                await core.call(commit_until_known, candidates[0], seconds)
         except BaseException as error:
             try:
                 core.backlog.add(partial(self._release_in_background, candidates))
@@ -377,11 +372,11 @@ class AsyncJobClaim:
     async def _end_on_close(self, seconds: float) -> None:
         """Release the job as the client closes."""
         if (txn := self._on_close) is not None:
-            await self._core.run(commit_until_known(self._core.caller, txn, seconds))
+            await self._core.call(commit_until_known, txn, seconds)
             self._set_on_close(None)
 
     async def _commit(self, txn: Txn) -> TxnResult:
-        return await self._core.run(commit_until_known(self._core.caller, txn, None))
+        return await self._core.call(commit_until_known, txn, None)
 
     def _report_unmoved(self, error: EtcdError) -> None:
         events.recipe_failing(self._description, f"cannot move a job: {error}")

@@ -2,36 +2,33 @@
 
 from __future__ import annotations
 
-from ...core.claim_checks import HeldKey
 from ...errors import _JobLost
 from ...results import KeyValue
 from ...streams.renewal import LossReason
 from ...telemetry import losses
-from ..drivers.core import AsyncCore
 from ..lease import AsyncLease, AsyncLeaseLoss
+from ..recipe_core import AsyncRecipeCore
+from ..recipe_core.leases import ClaimCheck
 
 
 class AsyncJobLoss(AsyncLeaseLoss):
     """The loss signal of a job's lease, which is also set if the claim's key may be gone."""
 
-    def __init__(self, core: AsyncCore, lease: AsyncLease, claim: KeyValue) -> None:
+    def __init__(self, core: AsyncRecipeCore, lease: AsyncLease, claim: KeyValue) -> None:
         super().__init__(lease.lost._renewal, lease.lost._refresh)
         self._key = claim.key
         self._observer = core.caller.observer
         self._own_reason: LossReason | None = None
         self._own_cause: Exception | None = None
-        self._checks = core.claim_checks()
-        self._held = HeldKey(
-            core.caller.full_key(claim.key),
-            claim.create_revision,
+        self._claim_check = ClaimCheck(
+            core,
+            claim,
             lease.ttl,
-            core.caller.options.metadata,
-            core.caller.hook_context(),
             lambda: self._end(LossReason.DELETED, None),
             lambda cause: self._end(LossReason.after(cause), cause),
         )
         self._is_checked = True
-        self._checks.add(self._held)
+        self._claim_check.start()
         self.add_callback(self._report)
         lease.lost._followers[id(self)] = self
         if lease.lost:
@@ -66,7 +63,7 @@ class AsyncJobLoss(AsyncLeaseLoss):
         :meta private:
         """
         self._is_checked = False
-        self._checks.remove(self._held)
+        self._claim_check.stop()
         self.remove_callback(self._report)
 
     def _end(self, reason: LossReason, cause: Exception | None) -> None:
@@ -79,4 +76,4 @@ class AsyncJobLoss(AsyncLeaseLoss):
 
     def _report(self, reason: LossReason) -> None:
         if not self._renewal.is_revoked_here:
-            losses.lock_lost(self._observer, self._held.key, reason, self.cause)
+            losses.lock_lost(self._observer, self._claim_check.full_key, reason, self.cause)

@@ -32,9 +32,8 @@ from ...recipes.lock_queue import prefix_of
 from ...runtime.async_waiting import cleanup, shielded, undone_by
 from ...runtime.clock import monotonic
 from ..drivers.cancellation import Cancellation
-from ..drivers.core import AsyncCore
-from ..kv import AsyncKV
 from ..lease import AsyncLease, AsyncLeaseLoss, check_lease
+from ..recipe_core import AsyncRecipeCore, kv_of
 from .job_claim import AsyncJobClaim
 from .job_dedup import look_up
 
@@ -48,13 +47,13 @@ class AsyncJobQueue:
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         name: KeyLike,
         max_attempts: int | None = None,
         retry_delay: RetryDelay = 0,
     ) -> None:
         self._core = core
-        self._kv = AsyncKV(core)
+        self._kv = kv_of(core)
         self._keys = JobKeys(prefix_of(name, ".queue"))
         self._rules = RetryRules.of(max_attempts, retry_delay)
 

@@ -21,9 +21,8 @@ from ...results import KeyValue, RangeResult
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import call, call_back, check_callback, shielded, undone_by
 from ...runtime.clock import monotonic
-from ...streams.watch import watch_after
-from ..drivers.core import AsyncCore
-from ..kv import AsyncKV
+from ..recipe_core import AsyncRecipeCore, kv_of
+from ..recipe_core.watches import watch_after
 from ..watch import AsyncWatch
 from .watch_loop import AsyncWatchLoop, follow_resets
 
@@ -43,7 +42,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         prefix: bytes,
         contents: Contents[V],
         *,
@@ -51,7 +50,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
     ) -> None:
         """With ``only_key``, treat ``prefix`` as a single key."""
         self._core = core
-        self._kv = AsyncKV(core)
+        self._kv = kv_of(core)
         self._prefix = prefix
         self._is_prefix = not only_key
         self._contents = contents
@@ -359,14 +358,9 @@ class AsyncLiveView(Mapping[TextKey, V]):
         return changes
 
     async def _apply_watch(self) -> None:
-        options = watch_after(
-            self._core.caller,
-            self.revision,
-            self._prefix,
-            prefix=self._is_prefix,
-            notify_resumed=True,
-        )
-        async with AsyncWatch(self._core, options) as watch:
+        async with watch_after(
+            self._core, self.revision, self._prefix, prefix=self._is_prefix
+        ) as watch:
             self._watch = watch
             self._watch_loop.backoff.reset()
             try:

@@ -48,7 +48,8 @@ from ...recipes.mirroring.progress import (
 from ...recipes.mirroring.takeover import Destination, Source, interference, rejection_reason
 from ...results import KeyValue, RangeResult
 from ..kv import AsyncKV
-from ..lease import AsyncLeases
+from ..recipe_core import core_of
+from ..recipe_core.leases import leases_of
 
 MAX_OPS: Final = 128
 """etcd's default for ``--max-txn-ops``."""
@@ -105,8 +106,8 @@ class AsyncMirrorCopy:
         now = environment.utc_now()
         facts = await look_at(source, found, self._route.prefix)
         is_source = facts.cluster_id == cluster_id and await self._is_the_store_of(source)
-        prefix = source._core.caller.full_key(self._route.prefix)
-        dest_prefix = self._kv._core.caller.full_key(self._route.dest_prefix)
+        prefix = core_of(source).caller.full_key(self._route.prefix)
+        dest_prefix = core_of(self._kv).caller.full_key(self._route.dest_prefix)
         if is_source and overlap(prefix, dest_prefix):
             raise MirrorConflict(
                 "the destination is the source itself, and the prefixes"
@@ -223,13 +224,11 @@ class AsyncMirrorCopy:
         This grants a lease in the destination and looks for it in the source. Unlike a key, a lease
         is outside of every namespace and needs no permission.
         """
-        leases, probe = (
-            AsyncLeases(self._kv._core),
-            environment.current().random.getrandbits(62) + 1,
-        )
+        leases = leases_of(core_of(self._kv))
+        probe = environment.current().random.getrandbits(62) + 1
         await leases.grant(PROBE_TTL_SECONDS, id=probe)
         try:
-            return (await AsyncLeases(source._core).time_to_live(probe)).granted_ttl > 0
+            return (await leases_of(core_of(source)).time_to_live(probe)).granted_ttl > 0
         except LeaseNotFound:
             return False
         finally:
@@ -388,7 +387,7 @@ async def read_page(
     while True:
         request = range_request(first, prefix_end(prefix), limit=limit, revision=revision)
         try:
-            return RangeResult.of(await kv._core.execute(windows.read, request))
+            return RangeResult.of(await core_of(kv).execute(windows.read, request))
         except ReplyTooLarge:
             if limit <= 1:
                 raise

@@ -36,9 +36,10 @@ from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep, undone_by
 from ...runtime.clock import monotonic
-from ...streams.watch import Resumption, WatchBatch, watch_after
-from ..drivers.core import AsyncCore
+from ...streams.watch import Resumption, WatchBatch
 from ..kv import AsyncKV
+from ..recipe_core import AsyncRecipeCore, kv_of
+from ..recipe_core.watches import watch_after
 from ..watch import AsyncWatch
 from .mirror_copy import MAX_OPS, AsyncMirrorCopy, look_at, read_page
 from .watch_loop import AsyncWatchLoop
@@ -71,7 +72,7 @@ class AsyncMirrorMaker:
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         destination: AsyncKV,
         route: Route,
         *,
@@ -81,7 +82,7 @@ class AsyncMirrorMaker:
         max_txn_ops: int = MAX_OPS,
     ) -> None:
         self._core = core
-        self._source = AsyncKV(core)
+        self._source = kv_of(core)
         self._route = route
         self._overwrite = overwrite
         self._merge = merge
@@ -340,10 +341,7 @@ class AsyncMirrorMaker:
     async def _apply_watch(self) -> None:
         """Apply the source's changes, first finishing the key comparison if it is incomplete."""
         self._position = revision = self._copy.progress.revision
-        options = watch_after(
-            self._core.caller, revision, self._route.prefix, prefix=True, notify_resumed=True
-        )
-        async with AsyncWatch(self._core, options) as watch:
+        async with watch_after(self._core, revision, self._route.prefix, prefix=True) as watch:
             with self._condition:
                 self._meter.forget_questions()
             self._watch = watch

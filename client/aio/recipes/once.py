@@ -14,11 +14,10 @@ from ...errors import EtcdError
 from ...recipes.periods import Task
 from ...runtime.async_waiting import call
 from ...runtime.events import ALARM_ERRORS
-from ..drivers.core import AsyncCore
 from ..election import AsyncElection
-from ..kv import AsyncKV
-from ..lease import AsyncLeases
 from ..lock import AsyncLeadership
+from ..recipe_core import AsyncRecipeCore, kv_of
+from ..recipe_core.leases import leases_of
 from ..release import back_off
 from ..term import AsyncTerm
 
@@ -34,14 +33,14 @@ leader's lease has the same effect, but during an alarm it expires."""
 
 
 async def once(
-    core: AsyncCore,
+    core: AsyncRecipeCore,
     task: Task,
     work: Callable[[AsyncLeadership], Awaitable[object]],
     own_name: bytes,
     ttl: int,
 ) -> bool:
     """Become leader and run the work unless it is done. Return whether this call completed it."""
-    kv, election = AsyncKV(core), AsyncElection(core, task.election)
+    kv, election = kv_of(core), AsyncElection(core, task.election)
     what = f"election {election._full_name}"
     campaign = partial(election._campaign_with_retries, own_name, ttl)
     while True:
@@ -74,13 +73,15 @@ async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: As
         return False
 
 
-async def _record(core: AsyncCore, task: Task, own_name: bytes) -> None:
+async def _record(core: AsyncRecipeCore, task: Task, own_name: bytes) -> None:
     """Record that the work is done, even if leadership has been lost in the meantime."""
-    lease = await AsyncLeases(core).grant(task.kept_seconds)
-    await AsyncKV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
+    lease = await leases_of(core).grant(task.kept_seconds)
+    await kv_of(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-async def _retry_in_outage(core: AsyncCore, what: str, request: Callable[[], Awaitable[T]]) -> T:
+async def _retry_in_outage(
+    core: AsyncRecipeCore, what: str, request: Callable[[], Awaitable[T]]
+) -> T:
     """Send a request, and retry it indefinitely during an outage or an alarm."""
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
@@ -89,4 +90,4 @@ async def _retry_in_outage(core: AsyncCore, what: str, request: Callable[[], Awa
         except EtcdError as error:
             if not waits_out(error, what):
                 raise
-        await back_off(backoff.next_seconds(), lambda: core.caller.channel.closed)
+        await back_off(backoff.next_seconds(), lambda: core.closed)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Self
 from ...errors import InvalidArgument
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import shielded, undone_by
-from ..drivers.core import AsyncCore
+from ..recipe_core import AsyncRecipeCore
 from .live_view import AsyncLiveView
 from .presence import AsyncPresence, Entries
 
@@ -24,7 +24,7 @@ class AsyncParty(AsyncLiveView[str]):
 
         def __getitem__(self, key: str | bytes) -> str: ...
 
-    def __init__(self, core: AsyncCore, prefix: bytes, value: str, ttl: int) -> None:
+    def __init__(self, core: AsyncRecipeCore, prefix: bytes, value: str, ttl: int) -> None:
         super().__init__(core, prefix, MirroredKeys(bytes.decode))
         self._name = prefix.decode()
         self._value = value

@@ -18,10 +18,9 @@ from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep
 from ...runtime.clock import monotonic
 from ...streams.release import RELEASE_SECONDS
-from ..drivers.core import AsyncCore
 from ..key_deletion import KeyDeletion
-from ..kv import AsyncKV
 from ..lease import AsyncLease
+from ..recipe_core import AsyncRecipeCore, kv_of
 from .watch_loop import AsyncWatchLoop, follow_resets
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
@@ -42,7 +41,7 @@ class AsyncPresence:
     """
 
     def __init__(
-        self, core: AsyncCore, description: str, ttl: int, entries: Callable[[int], Entries]
+        self, core: AsyncRecipeCore, description: str, ttl: int, entries: Callable[[int], Entries]
     ) -> None:
         """Create a presence that has not started yet.
 
@@ -50,7 +49,7 @@ class AsyncPresence:
         values, where empty means that no key should exist. Call :meth:`refresh` when they change.
         """
         self._core = core
-        self._kv = AsyncKV(core)
+        self._kv = kv_of(core)
         self._description = description
         self._ttl = ttl
         self._entries = entries
@@ -60,7 +59,6 @@ class AsyncPresence:
         self._lease: AsyncLease | None = None
         self._written: Entries = {}
         self._is_lost = False
-        self._history = core.caller.channel.history
         self._verified_epoch = 0
         self.last_error: Exception | None = None
         """The error of the last attempt to write the keys, or None if it succeeded."""
@@ -110,7 +108,7 @@ class AsyncPresence:
 
     async def _resync(self, seconds: float) -> None:
         if self._lease is not None:  # otherwise, the first write may not be due yet
-            self._history.suspect()
+            self._core.suspect_restore()
             self._watch_loop.wake()
             await self._watch_loop.catch_up(seconds)
 
@@ -154,7 +152,7 @@ class AsyncPresence:
             lease.lost.add_callback(lambda _: self._on_lost())
             lease._follow_history(lambda _: self._watch_loop.wake())
             self._lease = lease
-        if (epoch := self._history.epoch) != self._verified_epoch:
+        if (epoch := self._core.history_epoch) != self._verified_epoch:
             await self._verify()
             self._verified_epoch = epoch
         wanted = self._entries(self._lease.id)

@@ -28,7 +28,7 @@ from ...runtime.async_waiting import (
 )
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
-from ..drivers.core import AsyncCore
+from ..recipe_core import AsyncRecipeCore
 from .presence import AsyncPresence, Entries
 
 MISSED_CHECKS: Final = 3
@@ -63,7 +63,7 @@ class AsyncRegistration:
 
     _is_unused = False
 
-    def __init__(self, core: AsyncCore, options: RegistrationOptions) -> None:
+    def __init__(self, core: AsyncRecipeCore, options: RegistrationOptions) -> None:
         self._core = core
         self._options = options
         self._instance: Instance | None = None
@@ -160,7 +160,7 @@ class AsyncRegistration:
         options = self._options
         host, port = split_address(options.address)
         if not host:
-            host = await self._host_towards(self._core.caller.channel.view())
+            host = await self._host_towards(self._core.endpoint_urls())
             self._is_address_final = is_for_others(host)
         address = f"{host}:{port}"
         self._instance = check_instance(address, options.id, options.metadata, options.weight)
@@ -193,7 +193,7 @@ class AsyncRegistration:
         if self._is_address_final:
             return
         try:
-            found = await self._core.run(members.list_(self._core.caller, serializable=True))
+            found = await self._core.call(members.list_, serializable=True)
         except EtcdError as error:
             if is_outage(error):
                 raise
@@ -292,7 +292,7 @@ class _RegisteredKeys(AsyncPresence):
     registration: AsyncRegistration
     """Set when it opens. Any earlier, the cycle would delay the warning about an unopened one."""
 
-    def __init__(self, core: AsyncCore, options: RegistrationOptions) -> None:
+    def __init__(self, core: AsyncRecipeCore, options: RegistrationOptions) -> None:
         super().__init__(core, f"registration of {options.service}", options.ttl, self._current)
 
     async def _reconcile(self) -> None:

@@ -25,8 +25,7 @@ from ...recipes.configuration.release import (
 from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...recipes.configuration.selection import Selection
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
-from ..drivers.core import AsyncCore
-from ..kv import AsyncKV
+from ..recipe_core import AsyncRecipeCore, kv_of
 from .settings import ReleaseReader
 
 
@@ -39,14 +38,14 @@ class AsyncReleases:
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         app: str,
         env: str,
         inherits: str | Iterable[str],
         defaults: Mapping[str, Any],
         model: StoredModel,
     ) -> None:
-        self._kv = AsyncKV(core)
+        self._kv = kv_of(core)
         self._inherits = inherits
         self._defaults = defaults
         self._model = model

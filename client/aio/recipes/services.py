@@ -18,7 +18,7 @@ from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import cleanup, run_blocking, shielded, sleep
 from .. import lazy
-from ..drivers.core import AsyncCore
+from ..recipe_core import AsyncRecipeCore
 from .live_view import AsyncChanges, AsyncLiveView
 
 START_SECONDS: Final = 1.0
@@ -62,7 +62,7 @@ class AsyncServices(AsyncLiveView[Instance]):
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         prefix: bytes,
         contents: LiveInstances,
         cache_file: InstanceCacheFile | None = None,

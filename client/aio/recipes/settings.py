@@ -11,7 +11,6 @@ from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, Typ
 
 from ....base import environment
 from ...arguments import Duration, in_seconds, wait_seconds
-from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike, active_isolation
 from ...error_handler.retry_modes import is_outage
 from ...errors import (
@@ -48,9 +47,9 @@ from ...runtime.async_waiting import (
     undone_by,
 )
 from ...runtime.clock import monotonic
-from ...streams.watch import watch_after
-from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
+from ..recipe_core import AsyncRecipeCore, kv_of
+from ..recipe_core.watches import watch_key
 from .presence import AsyncPresence, Entries
 from .watch_loop import AsyncWatchLoop, follow_resets
 
@@ -203,10 +202,10 @@ class AsyncLiveSettings(Generic[M]):
     earlier objects unchanged.
     """
 
-    def __init__(self, core: AsyncCore, options: SettingsOptions[M]) -> None:
+    def __init__(self, core: AsyncRecipeCore, options: SettingsOptions[M]) -> None:
         self._core = core
         self._options = options
-        self._reader = ReleaseReader(AsyncKV(core), options.layers)
+        self._reader = ReleaseReader(kv_of(core), options.layers)
         self._own = options.layers[-1]
         self._callbacks: list[tuple[str, Callable[[Any], object]]] = []
         self._watch_loop = AsyncWatchLoop(
@@ -553,9 +552,14 @@ class AsyncLiveSettings(Generic[M]):
         loop = self._watch_loop
         loop.stop_watches()
         for layer in self._options.layers:
-            caller = self._core.caller
-            options = watch_after(caller, revision, layer.pointer, notify_resumed=True)
-            watch = KeyWatch(self._core, options, loop.wake, lambda _: loop.wake())
+            watch = watch_key(
+                self._core,
+                revision,
+                layer.pointer,
+                loop.wake,
+                lambda _: loop.wake(),
+                notify_resumed=True,
+            )
             loop.watches.append(watch)
 
     def _report_problem(self, problem: Exception | str) -> None:

@@ -11,11 +11,11 @@ from ...arguments import INT64_MIN, Duration, Ttl, whole_number
 from ...error_handler.retry_modes import Retry
 from ...errors import Compacted, EtcdError, InvalidArgument, LeaseNotFound, Refused, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, to_bytes
-from ...operations.lease import grant_lease, revoke, to_ttl
+from ...operations.lease import grant_until_known, revoke, to_ttl
 from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds
-from ...operations.until_known import until_known
 from ...runtime.async_waiting import call, sleep
 from ..kv import AsyncKV
+from ..recipe_core import core_of
 
 T = TypeVar("T")
 New = TypeVar("New", bound=KeyLike | None)
@@ -42,7 +42,7 @@ class AsyncTransaction:
         """
         name, attempt = to_bytes(key), self._attempt
         if not attempt.is_known(name):
-            left = self._kv._caller.left(self._deadline)
+            left = core_of(self._kv).caller.left(self._deadline)
             try:
                 found = await self._kv.range(name, revision=attempt.read_revision, timeout=left)
             except Compacted:
@@ -87,18 +87,19 @@ async def transact(
 ) -> T:
     """Run a function and commit its writes, retrying until its reads do not conflict."""
     check_isolation(isolation)
-    deadline = kv._caller.deadline(timeout)
+    caller = core_of(kv).caller
+    deadline = caller.deadline(timeout)
     attempt, attempts = StmAttempt(isolation), 1
     while True:
-        began = kv._caller.now()
+        began = caller.now()
         transaction = AsyncTransaction(kv, attempt, deadline)
         try:
             result: T = await call(function, transaction)
             if (txn := attempt.commit()) is None:
                 return result
-            if kv._caller.now() >= deadline:  # a commit sent now would have an unknown outcome
+            if caller.now() >= deadline:  # a commit sent now would have an unknown outcome
                 raise _timed_out(attempts)
-            response = await kv.commit(txn, retry=retry, timeout=kv._caller.left(deadline))
+            response = await kv.commit(txn, retry=retry, timeout=caller.left(deadline))
             if response.succeeded:
                 return result
             attempt = attempt.again(response)
@@ -106,7 +107,7 @@ async def transact(
             if not transaction._is_compacted:  # raised by another call inside the function
                 raise
             attempt = StmAttempt(isolation)
-        now = kv._caller.now()
+        now = caller.now()
         delay = pause_seconds(environment.current().random, now - began)
         if now + delay >= deadline:
             raise _timed_out(attempts)
@@ -160,7 +161,7 @@ class _UpdateWithTtl:
         self._kv = kv
         self._key = key
         self._ttl_seconds = ttl_seconds
-        self._deadline = kv._caller.deadline(timeout)
+        self._deadline = core_of(kv).caller.deadline(timeout)
         self._lease_id = 0
         """The lease that this update has granted, or 0."""
         self._is_attaching = False
@@ -181,12 +182,13 @@ class _UpdateWithTtl:
         return new
 
     async def _commit(self, function: Callable[[bytes | None], New], retry: Retry) -> New:
-        kv, attempts = self._kv, 1
+        kv, caller, attempts = self._kv, core_of(self._kv).caller, 1
 
         async def change(transaction: AsyncTransaction) -> New:
             old = await transaction.get(self._key)
             present = transaction._attempt.lease_of(self._key)
-            self._is_attaching, self._was_attached = False, present == self._lease_id != 0
+            self._is_attaching = False
+            self._was_attached = self._lease_id != 0 and present == self._lease_id
             new: New = await call(function, old)
             if new is None:
                 if old is not None:
@@ -199,30 +201,27 @@ class _UpdateWithTtl:
             return new
 
         while True:
-            left = kv._caller.left(self._deadline)
+            left = caller.left(self._deadline)
             try:
                 return await transact(kv, change, "serializable_snapshot", retry, left)
             except LeaseNotFound:
                 if not self._is_attaching:  # raised by the application's function
                     raise
             self._lease_id, self._is_attaching = 0, False  # it expired before the commit
-            if kv._caller.now() >= self._deadline:
+            if caller.now() >= self._deadline:
                 raise _timed_out(attempts)
             attempts += 1
 
     async def _lease(self) -> int:
         if not self._lease_id:
-            caller, ttl = self._kv._caller, self._ttl_seconds
-            granting = until_known(
-                lambda left, failures: grant_lease(caller, ttl, 0, left, failures),
-                caller.left(self._deadline),
-            )
-            self._lease_id = (await self._kv._core.run(granting)).id
+            core = core_of(self._kv)
+            left = core.caller.left(self._deadline)
+            self._lease_id = (await core.call(grant_until_known, self._ttl_seconds, left)).id
         return self._lease_id
 
     async def _revoke(self) -> None:
         if self._lease_id and not self._was_attached:
-            core = self._kv._core
+            core = core_of(self._kv)
             with suppress(EtcdError):  # the lease has no keys and will expire
                 await core.execute(revoke, self._lease_id, timeout=core.backlog.timeout_seconds)
 

@@ -14,7 +14,7 @@ from ...runtime import events
 from ...runtime.async_background import Background, Work
 from ...runtime.async_waiting import Condition, sleep
 from ...runtime.clock import monotonic
-from ..drivers.core import AsyncCore
+from ..recipe_core import AsyncRecipeCore
 
 T = TypeVar("T")
 
@@ -50,7 +50,7 @@ class AsyncWatchLoop:
 
     def __init__(
         self,
-        core: AsyncCore,
+        core: AsyncRecipeCore,
         follow: Callable[[], Awaitable[object]],
         first_backoff_seconds: float,
         on_error: Callable[[Exception], object] = lambda _: None,

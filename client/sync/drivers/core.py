@@ -92,6 +92,18 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             raise_as_misuse(error)
         return self.runtime.run(flow)
 
+    def call(
+        self,
+        operation: Callable[Concatenate[Caller, P], Flow[T]],
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> T:
+        """Run an operation on the state that a recipe holds.
+
+        That state may be half updated, so a re-entrant call is rejected, unlike in ``execute``.
+        """
+        return self.run(operation(self.caller, *args, **kwargs))
+
     def iterate(
         self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
     ) -> Iterator[T]:
@@ -140,7 +152,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
     def prepare_for_shutdown(self) -> None:
         """Create and import what calls need during interpreter shutdown, when it is too late."""
         endpoint_set = self.runtime.endpoint_set
-        if self.caller.channel.closed or not endpoint_set.endpoints:
+        if self.closed or not endpoint_set.endpoints:
             return
         # Few applications make such calls, so a failure, as after a chroot, is not reported
         with suppress(EtcdError, ImportError, OSError):
@@ -176,7 +188,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """Start background work that runs until it ends, is stopped, or the client closes."""
         self.begin()
         background = Background(work, self._running)
-        if self.caller.channel.closed:  # another thread's close() may have missed it
+        if self.closed:  # another thread's close() may have missed it
             background.interrupt()
         return background
 
@@ -193,10 +205,10 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         return stop_all(self._running, seconds)
 
     def _drain_backlog(self) -> None:
-        drain(self.backlog, lambda: self.caller.channel.closed, self._blocked)
+        drain(self.backlog, lambda: self.closed, self._blocked)
 
     def _drain_blocked(self) -> None:
-        drain(self._blocked, lambda: self.caller.channel.closed)
+        drain(self._blocked, lambda: self.closed)
 
     def share(self, work: Work, workers: int, seconds_left: Callable[[], float]) -> None:
         """Run the same work on several threads, and wait for them until the deadline.

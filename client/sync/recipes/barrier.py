@@ -25,9 +25,8 @@ from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, run_to_completion, shielded, undone_by
 from ...stored_json import load_json
-from ..drivers.core import SyncCore
-from ..kv import KV
 from ..lease import Lease
+from ..recipe_core import RecipeCore, kv_of
 from ..sweeper import Sweeper
 from .mirror import Mirror
 
@@ -39,9 +38,9 @@ class Barrier:
     clientv3's ``recipes.Barrier``.
     """
 
-    def __init__(self, core: SyncCore, name: KeyLike) -> None:
+    def __init__(self, core: RecipeCore, name: KeyLike) -> None:
         self._core = core
-        self._kv = KV(core)
+        self._kv = kv_of(core)
         self.name = to_bytes(name, "name")
         self._full_name = core.caller.full_key(self.name)
 
@@ -91,7 +90,7 @@ class Barrier:
         core = self._core
 
         def undo(seconds: float | None = None) -> None:
-            core.run(commit_until_known(core.caller, leave(self.name, revision), seconds))
+            core.call(commit_until_known, leave(self.name, revision), seconds)
             Sweeper.of(core).note_release(self._full_name, revision)
 
         try:
@@ -154,9 +153,9 @@ class DoubleBarrier:
     """
 
     def __init__(
-        self, core: SyncCore, prefix: bytes, count: int, ttl: int, timeout: Duration | None
+        self, core: RecipeCore, prefix: bytes, count: int, ttl: int, timeout: Duration | None
     ) -> None:
-        self._kv = KV(core)
+        self._kv = kv_of(core)
         self._count = count
         self._wait_seconds = wait_seconds("timeout", timeout)
         self._arrivals = text_of(prefix) + "arrived/"

@@ -38,14 +38,12 @@ from ...results import KeyValue, TxnResult
 from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, shielded, sleep
-from ...streams.lease import open_until_known
-from ...streams.watch import watch_after
-from ..drivers.core import SyncCore
-from ..kv import KV
 from ..lease import Lease
+from ..recipe_core import RecipeCore, kv_of
+from ..recipe_core.leases import dedicated_lease
+from ..recipe_core.watches import watch_after
 from ..release import unless_rejected
 from ..sweeper import Sweeper
-from ..watch import Watch
 from .job_dedup import look_up
 from .job_loss import JobLoss
 
@@ -65,7 +63,7 @@ class JobClaim:
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         keys: JobKeys,
         rules: RetryRules,
         worker: bytes,
@@ -73,7 +71,7 @@ class JobClaim:
         lease: Lease | None,
     ) -> None:
         self._core = core
-        self._kv = KV(core)
+        self._kv = kv_of(core)
         self._keys = keys
         self._rules = rules
         self._worker = worker
@@ -122,7 +120,7 @@ class JobClaim:
         elif self.lease is None or self.lease.lost:
             self._end_lease()
             self.lease = None
-            lease = Lease(self._core, open_until_known(self._core.caller, self._dedicated_ttl))
+            lease = dedicated_lease(self._core, self._dedicated_ttl)
             self.lease = lease.open()
 
     def _take_free(self) -> Outlook:
@@ -224,10 +222,7 @@ class JobClaim:
     def _wait_for_free(self, outlook: Outlook, deadline: float) -> None:
         """Wait until a job is added, is released or becomes due."""
         keys, free_at = self._keys, outlook.next_due
-        options = watch_after(
-            self._core.caller, outlook.revision, keys.prefix, prefix=True, notify_resumed=True
-        )
-        with Watch(self._core, options) as watch:
+        with watch_after(self._core, outlook.revision, keys.prefix, prefix=True) as watch:
             while (seconds := free_at - environment.wall_time()) > 0:
                 left = deadline - monotonic()
                 try:
@@ -317,7 +312,7 @@ class JobClaim:
         try:
             if candidates:
                 seconds = core.backlog.timeout_seconds
-                core.run(commit_until_known(core.caller, candidates[0], seconds))
+                core.call(commit_until_known, candidates[0], seconds)
         except BaseException as error:
             try:
                 core.backlog.add(partial(self._release_in_background, candidates))
@@ -376,11 +371,11 @@ class JobClaim:
     def _end_on_close(self, seconds: float) -> None:
         """Release the job as the client closes."""
         if (txn := self._on_close) is not None:
-            self._core.run(commit_until_known(self._core.caller, txn, seconds))
+            self._core.call(commit_until_known, txn, seconds)
             self._set_on_close(None)
 
     def _commit(self, txn: Txn) -> TxnResult:
-        return self._core.run(commit_until_known(self._core.caller, txn, None))
+        return self._core.call(commit_until_known, txn, None)
 
     def _report_unmoved(self, error: EtcdError) -> None:
         events.recipe_failing(self._description, f"cannot move a job: {error}")

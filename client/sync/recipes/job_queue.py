@@ -33,9 +33,8 @@ from ...recipes.lock_queue import prefix_of
 from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, shielded, undone_by
 from ..drivers.cancellation import Cancellation
-from ..drivers.core import SyncCore
-from ..kv import KV
 from ..lease import Lease, LeaseLoss, check_lease
+from ..recipe_core import RecipeCore, kv_of
 from .job_claim import JobClaim
 from .job_dedup import look_up
 
@@ -49,13 +48,13 @@ class JobQueue:
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         name: KeyLike,
         max_attempts: int | None = None,
         retry_delay: RetryDelay = 0,
     ) -> None:
         self._core = core
-        self._kv = KV(core)
+        self._kv = kv_of(core)
         self._keys = JobKeys(prefix_of(name, ".queue"))
         self._rules = RetryRules.of(max_attempts, retry_delay)
 

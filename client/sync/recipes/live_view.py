@@ -22,9 +22,8 @@ from ...results import KeyValue, RangeResult
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.waiting import call, call_back, check_callback, shielded, undone_by
-from ...streams.watch import watch_after
-from ..drivers.core import SyncCore
-from ..kv import KV
+from ..recipe_core import RecipeCore, kv_of
+from ..recipe_core.watches import watch_after
 from ..watch import Watch
 from .watch_loop import WatchLoop, follow_resets
 
@@ -44,7 +43,7 @@ class LiveView(Mapping[TextKey, V]):
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         prefix: bytes,
         contents: Contents[V],
         *,
@@ -52,7 +51,7 @@ class LiveView(Mapping[TextKey, V]):
     ) -> None:
         """With ``only_key``, treat ``prefix`` as a single key."""
         self._core = core
-        self._kv = KV(core)
+        self._kv = kv_of(core)
         self._prefix = prefix
         self._is_prefix = not only_key
         self._contents = contents
@@ -360,14 +359,7 @@ class LiveView(Mapping[TextKey, V]):
         return changes
 
     def _apply_watch(self) -> None:
-        options = watch_after(
-            self._core.caller,
-            self.revision,
-            self._prefix,
-            prefix=self._is_prefix,
-            notify_resumed=True,
-        )
-        with Watch(self._core, options) as watch:
+        with watch_after(self._core, self.revision, self._prefix, prefix=self._is_prefix) as watch:
             self._watch = watch
             self._watch_loop.backoff.reset()
             try:

@@ -37,9 +37,10 @@ from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep, undone_by
-from ...streams.watch import Resumption, WatchBatch, watch_after
-from ..drivers.core import SyncCore
+from ...streams.watch import Resumption, WatchBatch
 from ..kv import KV
+from ..recipe_core import RecipeCore, kv_of
+from ..recipe_core.watches import watch_after
 from ..watch import Watch
 from .mirror_copy import MAX_OPS, MirrorCopy, look_at, read_page
 from .watch_loop import WatchLoop
@@ -72,7 +73,7 @@ class MirrorMaker:
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         destination: KV,
         route: Route,
         *,
@@ -82,7 +83,7 @@ class MirrorMaker:
         max_txn_ops: int = MAX_OPS,
     ) -> None:
         self._core = core
-        self._source = KV(core)
+        self._source = kv_of(core)
         self._route = route
         self._overwrite = overwrite
         self._merge = merge
@@ -341,10 +342,7 @@ class MirrorMaker:
     def _apply_watch(self) -> None:
         """Apply the source's changes, first finishing the key comparison if it is incomplete."""
         self._position = revision = self._copy.progress.revision
-        options = watch_after(
-            self._core.caller, revision, self._route.prefix, prefix=True, notify_resumed=True
-        )
-        with Watch(self._core, options) as watch:
+        with watch_after(self._core, revision, self._route.prefix, prefix=True) as watch:
             with self._condition:
                 self._meter.forget_questions()
             self._watch = watch

@@ -15,11 +15,10 @@ from ...errors import EtcdError
 from ...recipes.periods import Task
 from ...runtime.events import ALARM_ERRORS
 from ...runtime.waiting import call
-from ..drivers.core import SyncCore
 from ..election import Election
-from ..kv import KV
-from ..lease import Leases
 from ..lock import Leadership
+from ..recipe_core import RecipeCore, kv_of
+from ..recipe_core.leases import leases_of
 from ..release import back_off
 from ..term import Term
 
@@ -35,14 +34,14 @@ leader's lease has the same effect, but during an alarm it expires."""
 
 
 def once(
-    core: SyncCore,
+    core: RecipeCore,
     task: Task,
     work: Callable[[Leadership], object],
     own_name: bytes,
     ttl: int,
 ) -> bool:
     """Become leader and run the work unless it is done. Return whether this call completed it."""
-    kv, election = KV(core), Election(core, task.election)
+    kv, election = kv_of(core), Election(core, task.election)
     what = f"election {election._full_name}"
     campaign = partial(election._campaign_with_retries, own_name, ttl)
     while True:
@@ -75,13 +74,13 @@ def _finish(work: Callable[[Leadership], object], term: Term) -> bool:
         return False
 
 
-def _record(core: SyncCore, task: Task, own_name: bytes) -> None:
+def _record(core: RecipeCore, task: Task, own_name: bytes) -> None:
     """Record that the work is done, even if leadership has been lost in the meantime."""
-    lease = Leases(core).grant(task.kept_seconds)
-    KV(core).put(task.done, own_name, lease=lease, retry="at_least_once")
+    lease = leases_of(core).grant(task.kept_seconds)
+    kv_of(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-def _retry_in_outage(core: SyncCore, what: str, request: Callable[[], T]) -> T:
+def _retry_in_outage(core: RecipeCore, what: str, request: Callable[[], T]) -> T:
     """Send a request, and retry it indefinitely during an outage or an alarm."""
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
@@ -90,7 +89,7 @@ def _retry_in_outage(core: SyncCore, what: str, request: Callable[[], T]) -> T:
         except EtcdError as error:
             if not waits_out(error, what):
                 raise
-        back_off(backoff.next_seconds(), lambda: core.caller.channel.closed)
+        back_off(backoff.next_seconds(), lambda: core.closed)
 
 
 __generated__ = True  # for runtime/reentrancy.py

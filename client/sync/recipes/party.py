@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Self
 from ...errors import InvalidArgument
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.waiting import shielded, undone_by
-from ..drivers.core import SyncCore
+from ..recipe_core import RecipeCore
 from .live_view import LiveView
 from .presence import Entries, Presence
 
@@ -25,7 +25,7 @@ class Party(LiveView[str]):
 
         def __getitem__(self, key: str | bytes) -> str: ...
 
-    def __init__(self, core: SyncCore, prefix: bytes, value: str, ttl: int) -> None:
+    def __init__(self, core: RecipeCore, prefix: bytes, value: str, ttl: int) -> None:
         super().__init__(core, prefix, MirroredKeys(bytes.decode))
         self._name = prefix.decode()
         self._value = value

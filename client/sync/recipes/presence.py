@@ -19,10 +19,9 @@ from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep
 from ...streams.release import RELEASE_SECONDS
-from ..drivers.core import SyncCore
 from ..key_deletion import KeyDeletion
-from ..kv import KV
 from ..lease import Lease
+from ..recipe_core import RecipeCore, kv_of
 from .watch_loop import WatchLoop, follow_resets
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
@@ -43,7 +42,7 @@ class Presence:
     """
 
     def __init__(
-        self, core: SyncCore, description: str, ttl: int, entries: Callable[[int], Entries]
+        self, core: RecipeCore, description: str, ttl: int, entries: Callable[[int], Entries]
     ) -> None:
         """Create a presence that has not started yet.
 
@@ -51,7 +50,7 @@ class Presence:
         values, where empty means that no key should exist. Call :meth:`refresh` when they change.
         """
         self._core = core
-        self._kv = KV(core)
+        self._kv = kv_of(core)
         self._description = description
         self._ttl = ttl
         self._entries = entries
@@ -61,7 +60,6 @@ class Presence:
         self._lease: Lease | None = None
         self._written: Entries = {}
         self._is_lost = False
-        self._history = core.caller.channel.history
         self._verified_epoch = 0
         self.last_error: Exception | None = None
         """The error of the last attempt to write the keys, or None if it succeeded."""
@@ -111,7 +109,7 @@ class Presence:
 
     def _resync(self, seconds: float) -> None:
         if self._lease is not None:  # otherwise, the first write may not be due yet
-            self._history.suspect()
+            self._core.suspect_restore()
             self._watch_loop.wake()
             self._watch_loop.catch_up(seconds)
 
@@ -155,7 +153,7 @@ class Presence:
             lease.lost.add_callback(lambda _: self._on_lost())
             lease._follow_history(lambda _: self._watch_loop.wake())
             self._lease = lease
-        if (epoch := self._history.epoch) != self._verified_epoch:
+        if (epoch := self._core.history_epoch) != self._verified_epoch:
             self._verify()
             self._verified_epoch = epoch
         wanted = self._entries(self._lease.id)

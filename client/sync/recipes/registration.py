@@ -29,7 +29,7 @@ from ...runtime.waiting import (
     sleep,
     undone_by,
 )
-from ..drivers.core import SyncCore
+from ..recipe_core import RecipeCore
 from .presence import Entries, Presence
 
 MISSED_CHECKS: Final = 3
@@ -64,7 +64,7 @@ class Registration:
 
     _is_unused = False
 
-    def __init__(self, core: SyncCore, options: RegistrationOptions) -> None:
+    def __init__(self, core: RecipeCore, options: RegistrationOptions) -> None:
         self._core = core
         self._options = options
         self._instance: Instance | None = None
@@ -161,7 +161,7 @@ class Registration:
         options = self._options
         host, port = split_address(options.address)
         if not host:
-            host = self._host_towards(self._core.caller.channel.view())
+            host = self._host_towards(self._core.endpoint_urls())
             self._is_address_final = is_for_others(host)
         address = f"{host}:{port}"
         self._instance = check_instance(address, options.id, options.metadata, options.weight)
@@ -194,7 +194,7 @@ class Registration:
         if self._is_address_final:
             return
         try:
-            found = self._core.run(members.list_(self._core.caller, serializable=True))
+            found = self._core.call(members.list_, serializable=True)
         except EtcdError as error:
             if is_outage(error):
                 raise
@@ -293,7 +293,7 @@ class _RegisteredKeys(Presence):
     registration: Registration
     """Set when it opens. Any earlier, the cycle would delay the warning about an unopened one."""
 
-    def __init__(self, core: SyncCore, options: RegistrationOptions) -> None:
+    def __init__(self, core: RecipeCore, options: RegistrationOptions) -> None:
         super().__init__(core, f"registration of {options.service}", options.ttl, self._current)
 
     def _reconcile(self) -> None:

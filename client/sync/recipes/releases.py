@@ -26,8 +26,7 @@ from ...recipes.configuration.release import (
 from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...recipes.configuration.selection import Selection
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
-from ..drivers.core import SyncCore
-from ..kv import KV
+from ..recipe_core import RecipeCore, kv_of
 from .settings import ReleaseReader
 
 
@@ -40,14 +39,14 @@ class Releases:
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         app: str,
         env: str,
         inherits: str | Iterable[str],
         defaults: Mapping[str, Any],
         model: StoredModel,
     ) -> None:
-        self._kv = KV(core)
+        self._kv = kv_of(core)
         self._inherits = inherits
         self._defaults = defaults
         self._model = model

@@ -19,7 +19,7 @@ from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.waiting import cleanup, run_blocking, shielded, sleep
 from .. import lazy
-from ..drivers.core import SyncCore
+from ..recipe_core import RecipeCore
 from .live_view import Changes, LiveView
 
 START_SECONDS: Final = 1.0
@@ -63,7 +63,7 @@ class Services(LiveView[Instance]):
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         prefix: bytes,
         contents: LiveInstances,
         cache_file: InstanceCacheFile | None = None,

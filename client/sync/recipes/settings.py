@@ -12,7 +12,6 @@ from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, Typ
 
 from ....base import environment
 from ...arguments import Duration, in_seconds, wait_seconds
-from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike, active_isolation
 from ...error_handler.retry_modes import is_outage
 from ...errors import (
@@ -49,9 +48,9 @@ from ...runtime.waiting import (
     shielded,
     undone_by,
 )
-from ...streams.watch import watch_after
-from ..drivers.core import SyncCore
 from ..kv import KV
+from ..recipe_core import RecipeCore, kv_of
+from ..recipe_core.watches import watch_key
 from .presence import Entries, Presence
 from .watch_loop import WatchLoop, follow_resets
 
@@ -204,10 +203,10 @@ class LiveSettings(Generic[M]):
     earlier objects unchanged.
     """
 
-    def __init__(self, core: SyncCore, options: SettingsOptions[M]) -> None:
+    def __init__(self, core: RecipeCore, options: SettingsOptions[M]) -> None:
         self._core = core
         self._options = options
-        self._reader = ReleaseReader(KV(core), options.layers)
+        self._reader = ReleaseReader(kv_of(core), options.layers)
         self._own = options.layers[-1]
         self._callbacks: list[tuple[str, Callable[[Any], object]]] = []
         self._watch_loop = WatchLoop(
@@ -554,9 +553,14 @@ class LiveSettings(Generic[M]):
         loop = self._watch_loop
         loop.stop_watches()
         for layer in self._options.layers:
-            caller = self._core.caller
-            options = watch_after(caller, revision, layer.pointer, notify_resumed=True)
-            watch = KeyWatch(self._core, options, loop.wake, lambda _: loop.wake())
+            watch = watch_key(
+                self._core,
+                revision,
+                layer.pointer,
+                loop.wake,
+                lambda _: loop.wake(),
+                notify_resumed=True,
+            )
             loop.watches.append(watch)
 
     def _report_problem(self, problem: Exception | str) -> None:

@@ -15,7 +15,7 @@ from ...runtime import events
 from ...runtime.background import Background, Work
 from ...runtime.clock import monotonic
 from ...runtime.waiting import Condition, sleep
-from ..drivers.core import SyncCore
+from ..recipe_core import RecipeCore
 
 T = TypeVar("T")
 
@@ -51,7 +51,7 @@ class WatchLoop:
 
     def __init__(
         self,
-        core: SyncCore,
+        core: RecipeCore,
         follow: Callable[[], object],
         first_backoff_seconds: float,
         on_error: Callable[[Exception], object] = lambda _: None,

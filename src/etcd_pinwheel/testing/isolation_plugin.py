@@ -129,7 +129,7 @@ class IsolationPlugin:
 @cache
 def _start() -> Store:
     """Start the test server of this process. Raises ``pytest.UsageError``."""
-    if early := [each for each in list(isolation.clients) if not each._core.caller.channel.closed]:
+    if early := [each for each in list(isolation.clients) if not each._core.closed]:
         raise pytest.UsageError(
             f"--etcd-isolate cannot redirect {early[0]!r}, which was created before pytest read its"
             " options; import your application from conftest.py instead of from a plugin"

@@ -74,7 +74,7 @@ async def test_a_shared_check_finds_the_one_claim_that_is_gone(etcd, direct):
     for _ in range(7):
         await queue.put("job")
         jobs.append(await queue.take(ttl=TTL).open())
-    await direct.delete(jobs[3].lost._held.key)
+    await direct.delete(jobs[3].lost._claim_check.full_key)
     await asyncio.sleep(TTL / 3 + PROMPT)
     assert [job for job in jobs if job.lost] == [jobs[3]]
 

@@ -47,10 +47,10 @@ class Server:
 
 
 class KV:
-    """A minimal client for transactions. It doubles as its ``_call``."""
+    """A minimal client for transactions. It doubles as its core and its caller."""
 
     def __init__(self, server: Server, way_seconds: float = WAY_SECONDS) -> None:
-        self._caller = self
+        self._core = self.caller = self
         self._server = server
         self._way_seconds = way_seconds
 

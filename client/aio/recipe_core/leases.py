@@ -1,0 +1,66 @@
+"""The leases of recipes, and the checks of the claims on them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import cast
+
+from ...core.claim_checks import HeldKey
+from ...operations.lease import revoke_until_known
+from ...results import KeyValue
+from ...streams.lease import open_until_known
+from ..drivers.core import AsyncCore
+from ..lease import AsyncLease, AsyncLeases
+from . import AsyncRecipeCore
+
+
+def leases_of(core: AsyncRecipeCore) -> AsyncLeases:
+    """Create the API for lease calls by ID."""
+    return AsyncLeases(cast("AsyncCore", core))
+
+
+def dedicated_lease(core: AsyncRecipeCore, ttl: int) -> AsyncLease:
+    """Create the lease of one claim. Opening it repeats a grant whose outcome is unknown."""
+    whole = cast("AsyncCore", core)
+    return AsyncLease(whole, open_until_known(whole.caller, ttl))
+
+
+async def revoke_after_close(core: AsyncRecipeCore, lease_id: int, seconds: float) -> None:
+    """Revoke a lease of a client that has closed, on a new connection."""
+    closed = cast("AsyncCore", core)
+    fresh = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
+    try:
+        await fresh.call(revoke_until_known, lease_id, seconds)
+    finally:
+        await fresh.runtime.end()
+
+
+class ClaimCheck:
+    """The periodic reads that verify a held claim's key (core/claim_checks.py)."""
+
+    def __init__(
+        self,
+        core: AsyncRecipeCore,
+        own: KeyValue,
+        ttl_seconds: int,
+        on_missing: Callable[[], None],
+        on_unverified: Callable[[Exception | None], None],
+    ) -> None:
+        whole = cast("AsyncCore", core)
+        caller, self._checks = whole.caller, whole.claim_checks()
+        self.full_key = caller.full_key(own.key)
+        self._held = HeldKey(
+            self.full_key,
+            own.create_revision,
+            ttl_seconds,
+            caller.options.metadata,
+            caller.hook_context(),
+            on_missing,
+            on_unverified,
+        )
+
+    def start(self) -> None:
+        self._checks.add(self._held)
+
+    def stop(self) -> None:
+        self._checks.remove(self._held)

@@ -1,0 +1,48 @@
+"""The watches of recipes. Each continues after a read; see :func:`.streams.watch.watch_after`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import cast
+
+from ...core.key_watch import KeyWatch as KeyWatch
+from ...streams import watch
+from ...streams.watch import WatchFilter
+from ..drivers.core import AsyncCore
+from ..watch import AsyncWatch
+from . import AsyncRecipeCore
+
+
+def watch_after(
+    core: AsyncRecipeCore,
+    revision: int,
+    key: bytes,
+    range_end: bytes | None = None,
+    *,
+    prefix: bool = False,
+    filters: Iterable[WatchFilter] = (),
+) -> AsyncWatch:
+    """Create a watch that is not open yet. It reports each resumption, which may hide a restore."""
+    whole = cast("AsyncCore", core)
+    options = watch.watch_after(
+        whole.caller, revision, key, range_end, prefix=prefix, filters=filters, notify_resumed=True
+    )
+    return AsyncWatch(whole, options)
+
+
+def watch_key(
+    core: AsyncRecipeCore,
+    revision: int,
+    key: bytes | str,
+    on_change: Callable[[], None],
+    on_end: Callable[[Exception | None], None],
+    *,
+    filters: Iterable[WatchFilter] = (),
+    notify_resumed: bool = False,
+) -> KeyWatch:
+    """Start a watch on one key that runs callbacks, and so needs no thread or task."""
+    whole = cast("AsyncCore", core)
+    options = watch.watch_after(
+        whole.caller, revision, key, filters=filters, notify_resumed=notify_resumed
+    )
+    return KeyWatch(whole, options, on_change, on_end)

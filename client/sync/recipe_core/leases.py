@@ -1,0 +1,70 @@
+# Generated from client/aio/recipe_core/leases.py by client/regenerate.py: edit that file instead.
+"""The leases of recipes, and the checks of the claims on them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import cast
+
+from ...core.claim_checks import HeldKey
+from ...operations.lease import revoke_until_known
+from ...results import KeyValue
+from ...streams.lease import open_until_known
+from ..drivers.core import SyncCore
+from ..lease import Lease, Leases
+from . import RecipeCore
+
+
+def leases_of(core: RecipeCore) -> Leases:
+    """Create the API for lease calls by ID."""
+    return Leases(cast("SyncCore", core))
+
+
+def dedicated_lease(core: RecipeCore, ttl: int) -> Lease:
+    """Create the lease of one claim. Opening it repeats a grant whose outcome is unknown."""
+    whole = cast("SyncCore", core)
+    return Lease(whole, open_until_known(whole.caller, ttl))
+
+
+def revoke_after_close(core: RecipeCore, lease_id: int, seconds: float) -> None:
+    """Revoke a lease of a client that has closed, on a new connection."""
+    closed = cast("SyncCore", core)
+    fresh = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
+    try:
+        fresh.call(revoke_until_known, lease_id, seconds)
+    finally:
+        fresh.runtime.end()
+
+
+class ClaimCheck:
+    """The periodic reads that verify a held claim's key (core/claim_checks.py)."""
+
+    def __init__(
+        self,
+        core: RecipeCore,
+        own: KeyValue,
+        ttl_seconds: int,
+        on_missing: Callable[[], None],
+        on_unverified: Callable[[Exception | None], None],
+    ) -> None:
+        whole = cast("SyncCore", core)
+        caller, self._checks = whole.caller, whole.claim_checks()
+        self.full_key = caller.full_key(own.key)
+        self._held = HeldKey(
+            self.full_key,
+            own.create_revision,
+            ttl_seconds,
+            caller.options.metadata,
+            caller.hook_context(),
+            on_missing,
+            on_unverified,
+        )
+
+    def start(self) -> None:
+        self._checks.add(self._held)
+
+    def stop(self) -> None:
+        self._checks.remove(self._held)
+
+
+__generated__ = True  # for runtime/reentrancy.py
