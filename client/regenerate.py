@@ -17,9 +17,7 @@ from typing import Final
 import unasync
 
 HERE: Final = Path(__file__).resolve().parent
-HEAD: Final = (
-    "# Generated from client/aio/{name}.py by client/regenerate.py: edit that file instead.\n"
-)
+HEAD: Final = "# Generated from client/aio/{name}.py by client/regenerate.py: edit that file.\n"
 TAIL: Final = "\n__generated__ = True  # for runtime/reentrancy.py\n"
 
 TOKENS: Final = {

@@ -9,7 +9,7 @@ from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
-from . import lazy
+from . import lazy_kv as lazy
 from .drivers.core import AsyncCore
 
 Key = TypeVar("Key", bound=KeyLike)

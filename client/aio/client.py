@@ -16,12 +16,12 @@ from ...base.lazy import lazy_attributes
 from ...protos.etcdserverpb import LeaseRevokeRequest
 from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
-from ..arguments import Duration, flag, revision, seconds, whole_number
+from ..arguments import Duration, seconds
 from ..channel.endpoint_view import EndpointView, HeldWrites
 from ..config import Config, Settings, resolve_config
 from ..endpoints import Endpoint, EndpointLike, PathLike, active_isolation
 from ..errors import ClientClosed, InvalidArgument
-from ..keys import KeyLike, to_bytes
+from ..keys import KeyLike
 from ..operations import kv, raw
 from ..results import CompactResult
 from ..runtime import forks
@@ -91,7 +91,7 @@ class AsyncClient(AsyncNamespace):
 
             self.config = redirect(self.config, active)
         core, prefix = AsyncCore.of(self.config), self.config.namespace
-        core.shared.client = weakref.ref(self)
+        core.shared.client, core.shared.load_unary = weakref.ref(self), lazy.load_unary
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
         isolation.clients.add(self)
@@ -135,7 +135,7 @@ class AsyncClient(AsyncNamespace):
         runtime.discard_connections()
         fresh = core.duplicate(runtime.endpoint_set.current_config())
         fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
-        fresh.shared.client = core.shared.client
+        fresh.shared.client, fresh.shared.load_unary = core.shared.client, lazy.load_unary
         for part in list(core.parts):
             part._rebind(fresh)
 
@@ -339,31 +339,18 @@ class AsyncClient(AsyncNamespace):
         Raises:
             InvalidArgument: An argument is invalid, or the prefixes overlap within one cluster.
         """
-        from ..recipes.mirroring.copying import Route
-        from ..recipes.mirroring.progress import OWN_KEYS, overlap
-
         if not isinstance(destination, AsyncClient):
             wanted = type(self).__name__
             raise InvalidArgument(f"destination must be another {wanted}; got {destination!r}")
-        start = to_bytes(prefix, "prefix")
-        there = start if dest_prefix is None else to_bytes(dest_prefix, "dest_prefix")
-        for name, value in (("prefix", start), ("dest_prefix", there)):
-            if value.startswith(OWN_KEYS):
-                raise InvalidArgument(f"{name} must not start with {OWN_KEYS!r}")
-        keys = self._core.caller.full_key(start), destination._core.caller.full_key(there)
-        if (destination._owner or destination) is (self._owner or self) and overlap(*keys):
-            raise InvalidArgument(
-                f"dest_prefix must not overlap prefix in one cluster; got {there!r} and {start!r}"
-            )
-        route = Route(start, there)
-        return lazy.AsyncMirrorMaker(
+        return lazy.new_mirror_maker(
             self._core,
             destination,
-            route,
-            overwrite=flag("overwrite", overwrite),
-            merge=flag("merge", merge),
-            start_revision=revision("start_revision", start_revision),
-            max_txn_ops=whole_number("max_txn_ops", max_txn_ops, 2),
+            prefix,
+            dest_prefix,
+            overwrite=overwrite,
+            merge=merge,
+            start_revision=start_revision,
+            max_txn_ops=max_txn_ops,
         )
 
     async def stop_mirror(
@@ -380,9 +367,7 @@ class AsyncClient(AsyncNamespace):
         Returns:
             How far the mirror got, or None if there is no such mirror.
         """
-        key = lazy.progress_key(to_bytes(dest_prefix, "dest_prefix"))
-        deleted = await self.delete(key, prev_kv=True, retry="exactly_once", timeout=timeout)
-        return lazy.MirrorProgress.of(deleted.prev_kvs[0].value) if deleted else None
+        return await lazy.stop_mirror(self, dest_prefix, timeout)
 
     @closes
     @cleanup

@@ -14,7 +14,7 @@ from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
-from . import lazy
+from . import lazy_kv as lazy
 from .bulk import AsyncBulk
 from .conditional import AsyncConditionalWrites
 

@@ -12,7 +12,7 @@ from ..errors import ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
 from ..operations.compare import Compare
 from ..operations.kv import range_
-from ..recipes.lock_queue import LockQueue
+from ..recipes.lock_queue import LockQueue, holder_value
 from ..results import KeyValue
 from ..runtime.async_waiting import Condition, postponable, running, shielded, undone_by
 from ..runtime.clock import monotonic
@@ -364,3 +364,19 @@ async def read_holder(
         timeout=timeout,
     )
     return found.kvs[0] if found.kvs else None
+
+
+def new_lock(
+    core: AsyncRecipeCore,
+    name: KeyLike,
+    ttl: Ttl | None,
+    lease: AsyncLease | None,
+    timeout: Duration | None,
+    value: KeyLike | None,
+    *,
+    shared: bool = False,
+    limit: int = 1,
+) -> AsyncLock:
+    """Implement :meth:`AsyncClient.lock` and :meth:`AsyncClient.semaphore`."""
+    queue = LockQueue.of(name, shared=shared, limit=limit)
+    return AsyncLock(core, queue, holder_value(value), ttl, lease, timeout)

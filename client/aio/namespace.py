@@ -5,17 +5,13 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar, Unpack, overload
 
-from ...base import environment
-from ..arguments import Duration, Ttl, flag, required_seconds, whole_number
-from ..endpoints import PathLike, active_isolation
+from ..arguments import Duration, Ttl
+from ..endpoints import PathLike
 from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes
-from ..operations.lease import to_ttl
 from ..recipes.configuration.values import DEFAULT_ENV, Section
-from ..runtime.async_waiting import check_callback
 from . import lazy
-from .drivers.core import AsyncCore
 from .kv import AsyncKV
 
 T = TypeVar("T")
@@ -71,7 +67,6 @@ class AsyncNamespace(AsyncKV):
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
-        check_callback("function", function)
         return await lazy.transact(self, function, isolation, retry, timeout)
 
     async def update(
@@ -103,7 +98,6 @@ class AsyncNamespace(AsyncKV):
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        check_callback("function", function)
         return await lazy.update(self, key, function, lease, retry, timeout, ttl)
 
     def counter(self, name: KeyLike, *, ttl: Ttl | None = None) -> lazy.AsyncSharedCounter:
@@ -117,7 +111,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A counter with ``add()`` and ``value()``.
         """
-        return lazy.AsyncSharedCounter(AsyncKV(self._core), name, ttl)
+        return lazy.new_counter(self._core, name, ttl)
 
     @overload
     def mirror(self, prefix: KeyLike) -> lazy.AsyncMirror[bytes]: ...
@@ -134,12 +128,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A cache that loads the keys on entering ``async with``.
         """
-        from ..recipes.mirroring.contents import MirroredKeys
-        from ..recipes.mirroring.decoding import decoder
-
-        return lazy.AsyncMirror(
-            self._core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values))
-        )
+        return lazy.new_mirror(self._core, prefix, values)
 
     def register(
         self,
@@ -175,24 +164,20 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A registration that takes effect on entering ``async with``.
         """
-        from ..recipes.discovery.instance import check_service
-        from ..recipes.discovery.layouts import OwnLayout
-        from .recipes.registration import RegistrationOptions
-
-        options = RegistrationOptions(
-            check_service(service),
+        return lazy.new_registration(
+            self._core,
+            service,
             address,
-            id,
-            metadata,
-            weight,
-            to_ttl(ttl),
-            flag("ready", ready),
-            None if check is None else check_callback("check", check),
-            required_seconds("check_interval", check_interval),
-            required_seconds("drain", drain, or_zero=True),
-            layout or OwnLayout(),
+            metadata=metadata,
+            weight=weight,
+            ttl=ttl,
+            id=id,
+            ready=ready,
+            check=check,
+            check_interval=check_interval,
+            drain=drain,
+            layout=layout,
         )
-        return lazy.AsyncRegistration(self._core, options)
 
     def services(
         self,
@@ -223,19 +208,9 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: An argument is invalid, or both ``cache_file`` and ``copy`` are given.
         """
-        from ..recipes.discovery.cache_file import InstanceCacheFile
-        from ..recipes.discovery.instance import check_service, check_share
-        from ..recipes.discovery.layouts import OwnLayout
-        from ..recipes.discovery.live_instances import LiveInstances
-
-        name, how = check_service(service), layout or OwnLayout()
-        share, allowed_seconds = check_share(protected_share), required_seconds("grace", grace)
-        contents = LiveInstances(name, how, share, allowed_seconds)
-        prefix = to_bytes(how.prefix(name))
-        owner = self._caller.full_key(prefix).decode(errors="backslashreplace")
-        path = _cache_path(self._core, cache_file, copy)
-        file = None if path is None else InstanceCacheFile(path, owner)
-        return lazy.AsyncServices(self._core, prefix, contents, file)
+        return lazy.new_services(
+            self._core, service, protected_share, grace, layout, cache_file, copy
+        )
 
     @overload
     def settings(
@@ -288,27 +263,22 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: An argument is invalid, or both ``cache_file`` and ``copy`` are given.
         """
-        from ..recipes.configuration.cache_file import ReleaseCacheFile
-        from ..recipes.configuration.files import read_defaults
-        from ..recipes.configuration.model import checker
-        from ..recipes.configuration.release import layers
-        from .recipes.settings import SettingsOptions
-
-        start = self._caller.full_key(b"").decode(errors="backslashreplace")
-        path = _cache_path(self._core, cache_file, copy)
-        options = SettingsOptions(
-            layers(app, env, inherits),
-            checker(model),
-            read_defaults(defaults),
-            None if path is None else ReleaseCacheFile(path, start),
-            environment.current().hostname() if instance is None else instance,
-            dict(labels or {}),
-            None if resolve is None else check_callback("resolve", resolve),
-            required_seconds("check_interval", check_interval),
-            flag("report", report),
-            flag("require_env", require_env),
+        return lazy.new_settings(
+            self._core,
+            app,
+            model,
+            env=env,
+            inherits=inherits,
+            defaults=defaults,
+            cache_file=cache_file,
+            copy=copy,
+            labels=labels,
+            instance=instance,
+            resolve=resolve,
+            check_interval=check_interval,
+            report=report,
+            require_env=require_env,
         )
-        return lazy.AsyncLiveSettings(self._core, options)
 
     def releases(
         self,
@@ -332,11 +302,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             The release history, with methods such as ``publish()`` and ``history()``.
         """
-        from ..recipes.configuration.files import read_defaults
-        from ..recipes.configuration.model import StoredModel
-
-        shipped = read_defaults(defaults)
-        return lazy.AsyncReleases(self._core, app, env, inherits, shipped, StoredModel(model))
+        return lazy.new_releases(self._core, app, model, env, inherits, defaults)
 
     def election(self, name: KeyLike) -> lazy.AsyncElection:
         """Create a handle for a leader election, compatible with clientv3 and etcdctl.
@@ -377,12 +343,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             True if this call completed the work, False if it was already done for this period.
         """
-        from ..recipes.periods import task_for
-        from .recipes.once import once
-
-        check_callback("work", work)
-        task = task_for(name, every, period, environment.current().local_now())
-        return await once(self._core, task, work, _identity(None), to_ttl(ttl))
+        return await lazy.once(self._core, name, work, every, period, ttl)
 
     def lock(
         self,
@@ -412,8 +373,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        queue = lazy.LockQueue.of(name, shared=shared)
-        return lazy.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
+        return lazy.new_lock(self._core, name, ttl, lease, timeout, value, shared=shared)
 
     def semaphore(
         self,
@@ -442,8 +402,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        queue = lazy.LockQueue.of(name, limit=limit)
-        return lazy.AsyncLock(self._core, queue, _identity(value), ttl, lease, timeout)
+        return lazy.new_lock(self._core, name, ttl, lease, timeout, value, limit=limit)
 
     def barrier(self, name: KeyLike) -> lazy.AsyncBarrier:
         """Create a handle for a distributed barrier.
@@ -470,8 +429,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A barrier for use in ``async with``.
         """
-        number, prefix = whole_number("count", count, 1), lazy.prefix_of(name, ".barrier")
-        return lazy.AsyncDoubleBarrier(self._core, prefix, number, to_ttl(ttl), timeout)
+        return lazy.new_double_barrier(self._core, name, count, ttl, timeout)
 
     def queue(
         self,
@@ -509,25 +467,4 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A party that joins on entering ``async with``.
         """
-        shown = _identity(value).decode()
-        return lazy.AsyncParty(self._core, lazy.prefix_of(name, ".party"), shown, to_ttl(ttl))
-
-
-def _cache_path(
-    core: AsyncCore, cache_file: PathLike | None, copy: PathLike | None
-) -> PathLike | None:
-    """Return the cache file's path, whichever of its two argument names was used."""
-    if cache_file is not None and copy is not None:
-        raise InvalidArgument("copy is the former name of cache_file; pass only cache_file")
-    if (
-        isolation := active_isolation()
-    ) and core.runtime.endpoint_set.destination() == isolation.url:
-        return None  # test data must reach neither the next test nor the application's file
-    return copy if cache_file is None else cache_file
-
-
-def _identity(value: KeyLike | None) -> bytes:
-    """Return ``value`` as bytes, defaulting to the hostname and process ID."""
-    if value is None:
-        return environment.current().process_name().encode()
-    return to_bytes(value, "value")
+        return lazy.new_party(self._core, name, value, ttl)

@@ -18,6 +18,8 @@ class SharedState:
     def __init__(self) -> None:
         self.client: Callable[[], object] = lambda: None
         """A weak reference to the client, which closes when it is collected."""
+        self.load_unary: Callable[[], None] = lambda: None
+        """Imports the services that the client's unary calls need during interpreter shutdown."""
         self.claims: dict[bytes, Any] = {}
         """The locks and candidacies that may have a key, by its full key."""
         self.leases: OrderedSet[Any] = OrderedSet()

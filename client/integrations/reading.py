@@ -15,7 +15,7 @@ from ..runtime import events
 from ..runtime.waiting import call
 from ..sync.client import Client
 from ..sync.kv import KV
-from ..sync.recipes.settings import ReleaseReader
+from ..sync.recipes.release_reader import ReleaseReader
 
 
 def read_stored(

@@ -1,1 +1,15 @@
-"""The sans-I/O halves of the recipes: key layouts, transactions and state machines."""
+"""The sans-I/O halves of the recipes: key layouts, transactions and state machines.
+
+=====================  ==========================  ================================================
+Feature                Here                        In ``aio`` and ``aio/recipes``
+=====================  ==========================  ================================================
+Locks, semaphores      lock_queue, claim_log       lock, claim, claim_key, reserved_key, sweeper
+Elections              lock_queue, election_state  election, leader_task, term
+Once per period        periods                     once
+Job queues             job_keys, job_rules         job_queue, job_claim, job_dedup, job_loss
+Watch caches           mirroring                   mirror, live_view
+Cluster mirrors        mirroring                   mirror_maker, mirror_copy, mirror_stop
+Service discovery      discovery                   services, registration, presence
+Dynamic configuration  configuration               settings, releases, release_reader
+=====================  ==========================  ================================================
+"""

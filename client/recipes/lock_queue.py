@@ -24,6 +24,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
+from ...base import environment
 from ..arguments import flag, whole_number
 from ..errors import InvalidArgument
 from ..keys import KeyLike, prefix_end, to_bytes
@@ -45,6 +46,13 @@ def prefix_of(name: KeyLike, kind: str = "") -> bytes:
     if not (prefix := to_bytes(name, "name")):
         raise InvalidArgument("name must not be empty")
     return b"%s%s/" % (prefix, kind.encode())
+
+
+def holder_value(value: KeyLike | None) -> bytes:
+    """Return the description of a holder or a member. None means the hostname and process ID."""
+    if value is None:
+        return environment.current().process_name().encode()
+    return to_bytes(value, "value")
 
 
 @dataclass(frozen=True, slots=True)

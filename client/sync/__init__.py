@@ -1,4 +1,4 @@
-# Generated from client/aio/__init__.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/__init__.py by client/regenerate.py: edit that file.
 """The blocking client.
 
 Start reading at client.py. Code that differs between asyncio and threads is in drivers/.

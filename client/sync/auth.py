@@ -1,4 +1,4 @@
-# Generated from client/aio/auth.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/auth.py by client/regenerate.py: edit that file.
 """The Auth API: users, roles and permissions."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/bulk.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/bulk.py by client/regenerate.py: edit that file.
 """The bulk operations: reads and writes of any number of keys."""
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
-from . import lazy
+from . import lazy_kv as lazy
 from .drivers.core import SyncCore
 
 Key = TypeVar("Key", bound=KeyLike)

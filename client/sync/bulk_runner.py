@@ -1,4 +1,4 @@
-# Generated from client/aio/bulk_runner.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/bulk_runner.py by client/regenerate.py: edit that file.
 """The loop that drives a bulk operation."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/claim.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/claim.py by client/regenerate.py: edit that file.
 """A claim in a queue of keys (recipes/lock_queue.py), the basis of locks and leader election.
 
 The lifecycle of a claim::

@@ -1,4 +1,4 @@
-# Generated from client/aio/claim_key.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/claim_key.py by client/regenerate.py: edit that file.
 """The creation of a claim's key, and changes of its value."""
 
 from __future__ import annotations

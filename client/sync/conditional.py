@@ -1,4 +1,4 @@
-# Generated from client/aio/conditional.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/conditional.py by client/regenerate.py: edit that file.
 """The conditional writes of one key."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/election.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/election.py by client/regenerate.py: edit that file.
 """Leader election: campaigning and observing."""
 
 from __future__ import annotations

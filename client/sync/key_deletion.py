@@ -1,4 +1,4 @@
-# Generated from client/aio/key_deletion.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/key_deletion.py by client/regenerate.py: edit that file.
 """Detection of a key's deletion, which can happen while its lease stays alive."""
 
 from __future__ import annotations

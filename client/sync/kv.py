@@ -1,4 +1,4 @@
-# Generated from client/aio/kv.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/kv.py by client/regenerate.py: edit that file.
 """The key-value API: reads, writes, transactions, watches and leases."""
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
-from . import lazy
+from . import lazy_kv as lazy
 from .bulk import Bulk
 from .conditional import ConditionalWrites
 

@@ -1,4 +1,4 @@
-# Generated from client/aio/leader_task.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/leader_task.py by client/regenerate.py: edit that file.
 """A function that runs in the background whenever the client leads an election.
 
 One worker campaigns, and closing interrupts it wherever it waits. The function runs on a second one

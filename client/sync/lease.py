@@ -1,4 +1,4 @@
-# Generated from client/aio/lease.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/lease.py by client/regenerate.py: edit that file.
 """Leases with automatic keep-alive, and the Lease API.
 
 ::

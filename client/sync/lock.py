@@ -1,4 +1,4 @@
-# Generated from client/aio/lock.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/lock.py by client/regenerate.py: edit that file.
 """Distributed locks and election leadership, both built on claims (claim.py)."""
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from ..errors import ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
 from ..operations.compare import Compare
 from ..operations.kv import range_
-from ..recipes.lock_queue import LockQueue
+from ..recipes.lock_queue import LockQueue, holder_value
 from ..results import KeyValue
 from ..runtime.clock import monotonic
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
@@ -361,6 +361,22 @@ def read_holder(core: RecipeCore, prefix: bytes, timeout: Duration | None) -> Ke
         timeout=timeout,
     )
     return found.kvs[0] if found.kvs else None
+
+
+def new_lock(
+    core: RecipeCore,
+    name: KeyLike,
+    ttl: Ttl | None,
+    lease: Lease | None,
+    timeout: Duration | None,
+    value: KeyLike | None,
+    *,
+    shared: bool = False,
+    limit: int = 1,
+) -> Lock:
+    """Implement :meth:`Client.lock` and :meth:`Client.semaphore`."""
+    queue = LockQueue.of(name, shared=shared, limit=limit)
+    return Lock(core, queue, holder_value(value), ttl, lease, timeout)
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -1,4 +1,4 @@
-# Generated from client/aio/loss.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/loss.py by client/regenerate.py: edit that file.
 """The signal that notifies an application of a lost lease, lock or leadership."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/maintenance.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/maintenance.py by client/regenerate.py: edit that file.
 """The Maintenance API: status, hashes, alarms, snapshots, leadership transfer and downgrades."""
 
 from __future__ import annotations

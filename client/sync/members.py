@@ -1,4 +1,4 @@
-# Generated from client/aio/members.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/members.py by client/regenerate.py: edit that file.
 """The Cluster API: listing and changing members."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/release.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/release.py by client/regenerate.py: edit that file.
 """Release of leases and claims when the client closes, and retries of failed releases.
 
 See streams/release.py.

@@ -1,4 +1,4 @@
-# Generated from client/aio/reserved_key.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/reserved_key.py by client/regenerate.py: edit that file.
 """A key that the client reserves for one claim at a time, and deletes reliably."""
 
 from __future__ import annotations

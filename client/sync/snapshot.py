@@ -1,4 +1,4 @@
-# Generated from client/aio/snapshot.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/snapshot.py by client/regenerate.py: edit that file.
 """Snapshot download, to a file or as a stream of chunks."""
 
 from __future__ import annotations

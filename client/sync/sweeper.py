@@ -1,4 +1,4 @@
-# Generated from client/aio/sweeper.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/sweeper.py by client/regenerate.py: edit that file.
 """Removal of claims that reappear on a shared lease after the client released them.
 
 Nothing owns such a key, and the lease is still renewed, so it would block a lock or a job forever.

@@ -1,4 +1,4 @@
-# Generated from client/aio/term.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/term.py by client/regenerate.py: edit that file.
 """A leader's term, which keeps the leadership from being released while its function runs.
 
 ``lead``, ``once`` and leader tasks run the application's function in a term::

@@ -1,4 +1,4 @@
-# Generated from client/aio/watch.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/watch.py by client/regenerate.py: edit that file.
 """A watch that delivers every change to a key range exactly once and in order.
 
 A client multiplexes its watches on a shared stream. A sans-I/O state machine

@@ -8,8 +8,8 @@ import click
 
 from ....client.recipes.configuration.release import Release, layers
 from ....client.recipes.configuration.values import DEFAULT_ENV
+from ....client.sync.recipes.release_reader import ReleaseReader
 from ....client.sync.recipes.releases import Releases
-from ....client.sync.recipes.settings import ReleaseReader
 from ...exits import Failure
 from ...output import stderr
 from ...session import Session

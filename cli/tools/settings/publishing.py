@@ -10,8 +10,8 @@ import click
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.file_options import FileOptions
 from ....client.recipes.configuration.release import Layer
+from ....client.sync.recipes.release_reader import ReleaseReader
 from ....client.sync.recipes.releases import Releases
-from ....client.sync.recipes.settings import ReleaseReader
 from ...flags import Verb
 from ...output import stderr
 from ...session import Session, with_session

@@ -7,7 +7,7 @@ from contextlib import suppress
 from types import TracebackType
 from typing import Self
 
-from ...arguments import Duration, in_seconds, wait_seconds
+from ...arguments import Duration, Ttl, in_seconds, wait_seconds, whole_number
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -18,8 +18,9 @@ from ...errors import (
 )
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
 from ...operations.compare import mod_revision, version
+from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
-from ...recipes.lock_queue import leave
+from ...recipes.lock_queue import leave, prefix_of
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import cleanup, run_to_completion, shielded, undone_by
 from ...runtime.clock import monotonic
@@ -281,3 +282,11 @@ class AsyncDoubleBarrier:
             listing = Txn().when(unchanged).then(put(self._list, json.dumps(names)))
             await self._kv.commit(listing, retry="at_least_once")
         await self._keys.sync()
+
+
+def new_double_barrier(
+    core: AsyncRecipeCore, name: KeyLike, count: int, ttl: Ttl, timeout: Duration | None
+) -> AsyncDoubleBarrier:
+    """Implement :meth:`AsyncClient.double_barrier`."""
+    count, prefix = whole_number("count", count, 1), prefix_of(name, ".barrier")
+    return AsyncDoubleBarrier(core, prefix, count, to_ttl(ttl), timeout)

@@ -6,9 +6,12 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
+from ...keys import KeyLike, to_bytes
 from ...recipes.mirroring.contents import MirroredKeys
+from ...recipes.mirroring.decoding import As, decoder
 from ...recipes.mirroring.key_dict import KeyDict, TextKey
 from ...results import KeyValue
+from ..recipe_core import AsyncRecipeCore
 from .live_view import AsyncLiveView
 
 V = TypeVar("V")
@@ -54,3 +57,8 @@ class AsyncMirror(AsyncLiveView[V]):
         """
         found: KeyValue | None = self._contents.kvs.get(key)
         return found
+
+
+def new_mirror(core: AsyncRecipeCore, prefix: KeyLike, values: As[V]) -> AsyncMirror[V]:
+    """Implement :meth:`AsyncClient.mirror`."""
+    return AsyncMirror(core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values)))

@@ -9,7 +9,8 @@ from types import TracebackType
 from typing import Final, NamedTuple, Self
 
 from ....base import environment
-from ...arguments import Duration, wait_seconds
+from ...arguments import Duration, flag, wait_seconds, whole_number
+from ...arguments import revision as to_revision
 from ...errors import (
     ClientClosed,
     Compacted,
@@ -20,6 +21,7 @@ from ...errors import (
     TimedOut,
     WaitTimedOut,
 )
+from ...keys import KeyLike, to_bytes
 from ...operations.key_windows import KeyWindows
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.copying import (
@@ -31,14 +33,14 @@ from ...recipes.mirroring.copying import (
     step,
 )
 from ...recipes.mirroring.lag import LagMeter, MirrorLag, Question
-from ...recipes.mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress
+from ...recipes.mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress, overlap
 from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep, undone_by
 from ...runtime.clock import monotonic
 from ...streams.watch import Resumption, WatchBatch
 from ..kv import AsyncKV
-from ..recipe_core import AsyncRecipeCore, kv_of
+from ..recipe_core import AsyncRecipeCore, core_of, kv_of
 from ..recipe_core.watches import watch_after
 from ..watch import AsyncWatch
 from .mirror_copy import MAX_OPS, AsyncMirrorCopy, look_at, read_page
@@ -512,3 +514,38 @@ class AsyncMirrorMaker:
         with self._condition:
             self._last_error = error
             self._condition.notify_all()
+
+
+def new_mirror_maker(
+    core: AsyncRecipeCore,
+    destination: AsyncKV,
+    prefix: KeyLike,
+    dest_prefix: KeyLike | None,
+    *,
+    overwrite: bool,
+    merge: bool,
+    start_revision: int,
+    max_txn_ops: int,
+) -> AsyncMirrorMaker:
+    """Implement :meth:`AsyncClient.make_mirror`."""
+    start = to_bytes(prefix, "prefix")
+    there = start if dest_prefix is None else to_bytes(dest_prefix, "dest_prefix")
+    for name, value in (("prefix", start), ("dest_prefix", there)):
+        if value.startswith(OWN_KEYS):
+            raise InvalidArgument(f"{name} must not start with {OWN_KEYS!r}")
+    other = core_of(destination)
+    if other.shared is core.shared and overlap(
+        core.caller.full_key(start), other.caller.full_key(there)
+    ):
+        raise InvalidArgument(
+            f"dest_prefix must not overlap prefix in one cluster; got {there!r} and {start!r}"
+        )
+    return AsyncMirrorMaker(
+        core,
+        destination,
+        Route(start, there),
+        overwrite=flag("overwrite", overwrite),
+        merge=flag("merge", merge),
+        start_revision=to_revision("start_revision", start_revision),
+        max_txn_ops=whole_number("max_txn_ops", max_txn_ops, 2),
+    )

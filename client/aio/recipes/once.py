@@ -8,11 +8,15 @@ from functools import partial
 from typing import Final, TypeVar
 
 from ....base import environment
+from ...arguments import Ttl
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
 from ...errors import EtcdError
-from ...recipes.periods import Task
-from ...runtime.async_waiting import call
+from ...keys import KeyLike
+from ...operations.lease import to_ttl
+from ...recipes.lock_queue import holder_value
+from ...recipes.periods import Every, Task, task_for
+from ...runtime.async_waiting import call, check_callback
 from ...runtime.events import ALARM_ERRORS
 from ..election import AsyncElection
 from ..lock import AsyncLeadership
@@ -34,12 +38,16 @@ leader's lease has the same effect, but during an alarm it expires."""
 
 async def once(
     core: AsyncRecipeCore,
-    task: Task,
+    name: KeyLike,
     work: Callable[[AsyncLeadership], Awaitable[object]],
-    own_name: bytes,
-    ttl: int,
+    every: Every,
+    period: str | None,
+    ttl: Ttl,
 ) -> bool:
-    """Become leader and run the work unless it is done. Return whether this call completed it."""
+    """Implement :meth:`AsyncClient.once`: become leader, and run the work unless it is done."""
+    check_callback("work", work)
+    task = task_for(name, every, period, environment.current().local_now())
+    own_name, ttl = holder_value(None), to_ttl(ttl)
     kv, election = kv_of(core), AsyncElection(core, task.election)
     what = f"election {election._full_name}"
     campaign = partial(election._campaign_with_retries, own_name, ttl)

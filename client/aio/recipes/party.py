@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Self
 
+from ...arguments import Ttl
 from ...errors import InvalidArgument
+from ...keys import KeyLike
+from ...operations.lease import to_ttl
+from ...recipes.lock_queue import holder_value, prefix_of
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import shielded, undone_by
 from ..recipe_core import AsyncRecipeCore
@@ -70,3 +74,9 @@ class AsyncParty(AsyncLiveView[str]):
         if lease_id:
             self._own_key = f"{self._name}{lease_id:x}"
         return {f"{self._name}{lease_id:x}": self._value}
+
+
+def new_party(core: AsyncRecipeCore, name: KeyLike, value: str | None, ttl: Ttl) -> AsyncParty:
+    """Implement :meth:`AsyncClient.party`."""
+    shown = holder_value(value).decode()
+    return AsyncParty(core, prefix_of(name, ".party"), shown, to_ttl(ttl))

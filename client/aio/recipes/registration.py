@@ -9,16 +9,19 @@ from dataclasses import dataclass, replace
 from types import TracebackType
 from typing import Any, Final, Self
 
+from ...arguments import Duration, Ttl, flag, required_seconds
 from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, InvalidArgument
 from ...operations import members
+from ...operations.lease import to_ttl
 from ...recipes.discovery.address import host_towards, is_for_others, own_host, split_address
-from ...recipes.discovery.instance import Instance, check_instance
-from ...recipes.discovery.layouts import Layout
+from ...recipes.discovery.instance import Instance, check_instance, check_service
+from ...recipes.discovery.layouts import Layout, OwnLayout
 from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import (
     Event,
+    check_callback,
     cleanup,
     result_of,
     run_blocking,
@@ -321,3 +324,35 @@ class _RegisteredKeys(AsyncPresence):
             return left
         # Health may have expired during the write, and no later check would report a change.
         return math.inf if self._lease is None else 0.0
+
+
+def new_registration(
+    core: AsyncRecipeCore,
+    service: str,
+    address: str,
+    *,
+    metadata: Mapping[str, Any] | None,
+    weight: int,
+    ttl: Ttl,
+    id: str | None,  # noqa: A002
+    ready: bool,
+    check: Callable[[], object] | None,
+    check_interval: Duration,
+    drain: Duration,
+    layout: Layout | None,
+) -> AsyncRegistration:
+    """Implement :meth:`AsyncClient.register`."""
+    options = RegistrationOptions(
+        check_service(service),
+        address,
+        id,
+        metadata,
+        weight,
+        to_ttl(ttl),
+        flag("ready", ready),
+        None if check is None else check_callback("check", check),
+        required_seconds("check_interval", check_interval),
+        required_seconds("drain", drain, or_zero=True),
+        layout or OwnLayout(),
+    )
+    return AsyncRegistration(core, options)

@@ -6,10 +6,12 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from ....base import environment
+from ...endpoints import PathLike
 from ...errors import InvalidArgument, SettingsError
 from ...keys import prefix_end, text_of
 from ...operations.compare import mod_revision
 from ...operations.txn import Txn, put
+from ...recipes.configuration.files import read_defaults
 from ...recipes.configuration.model import StoredModel, Values
 from ...recipes.configuration.release import (
     Canary,
@@ -26,7 +28,7 @@ from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...recipes.configuration.selection import Selection
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ..recipe_core import AsyncRecipeCore, kv_of
-from .settings import ReleaseReader
+from .release_reader import ReleaseReader
 
 
 class AsyncReleases:
@@ -520,3 +522,15 @@ def _name(author: str | None) -> str:
         return environment.current().username()
     except (KeyError, OSError):  # a container without a user database
         return "unknown"
+
+
+def new_releases(
+    core: AsyncRecipeCore,
+    app: str,
+    model: Any,
+    env: str,
+    inherits: str | Iterable[str],
+    defaults: Mapping[str, Any] | PathLike | None,
+) -> AsyncReleases:
+    """Implement :meth:`AsyncClient.releases`."""
+    return AsyncReleases(core, app, env, inherits, read_defaults(defaults), StoredModel(model))

@@ -8,17 +8,22 @@ from itertools import accumulate
 from typing import Any, Final, Literal
 
 from ....base import environment
+from ...arguments import Duration, required_seconds
+from ...endpoints import PathLike
 from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, NoInstances
+from ...keys import to_bytes
+from ...recipes.cache_file import cache_path
 from ...recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile
-from ...recipes.discovery.instance import Instance
+from ...recipes.discovery.instance import Instance, check_service, check_share
+from ...recipes.discovery.layouts import Layout, OwnLayout
 from ...recipes.discovery.live_instances import LiveInstances
 from ...results import RangeResult
 from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import cleanup, run_blocking, shielded, sleep
-from .. import lazy
-from ..recipe_core import AsyncRecipeCore
+from ..recipe_core import AsyncRecipeCore, uses_test_server
+from . import lazy_grpc as lazy
 from .live_view import AsyncChanges, AsyncLiveView
 
 START_SECONDS: Final = 1.0
@@ -221,3 +226,23 @@ class AsyncServices(AsyncLiveView[Instance]):
         except (OSError, TypeError, ValueError) as error:
             problem = f"cache file {cache_file.path} cannot be written: {error}"
             events.recipe_failing(self._description, problem)
+
+
+def new_services(
+    core: AsyncRecipeCore,
+    service: str,
+    protected_share: float,
+    grace: Duration,
+    layout: Layout | None,
+    cache_file: PathLike | None,
+    copy: PathLike | None,
+) -> AsyncServices:
+    """Implement :meth:`AsyncClient.services`."""
+    name, layout = check_service(service), layout or OwnLayout()
+    share, grace_seconds = check_share(protected_share), required_seconds("grace", grace)
+    contents = LiveInstances(name, layout, share, grace_seconds)
+    prefix = to_bytes(layout.prefix(name))
+    owner = core.caller.full_key(prefix).decode(errors="backslashreplace")
+    path = cache_path(cache_file, copy, is_isolated=uses_test_server(core))
+    file = None if path is None else InstanceCacheFile(path, owner)
+    return AsyncServices(core, prefix, contents, file)

@@ -3,28 +3,34 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar
 
 from ....base import environment
-from ...arguments import Duration, in_seconds, wait_seconds
+from ...arguments import Duration, flag, in_seconds, required_seconds, wait_seconds
 from ...endpoints import PathLike, active_isolation
 from ...error_handler.retry_modes import is_outage
 from ...errors import (
-    Compacted,
     EtcdError,
     InvalidArgument,
-    PermissionDenied,
     SettingsError,
     WaitTimedOut,
 )
-from ...keys import prefix_end, text_of
+from ...recipes.cache_file import cache_path
 from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
 from ...recipes.configuration.environments import EnvironmentRequired, MissingEnvironment, lacks_env
-from ...recipes.configuration.release import ROOT, Layer, Pointer, Release, to_json, unpublished
+from ...recipes.configuration.files import read_defaults
+from ...recipes.configuration.model import checker
+from ...recipes.configuration.release import (
+    Layer,
+    Pointer,
+    layers,
+    to_json,
+    unpublished,
+)
 from ...recipes.configuration.resolved_secrets import RESOLVED, private_copy
 from ...recipes.configuration.values import (
     DEFAULT_ENV,
@@ -47,10 +53,10 @@ from ...runtime.async_waiting import (
     undone_by,
 )
 from ...runtime.clock import monotonic
-from ..kv import AsyncKV
-from ..recipe_core import AsyncRecipeCore, kv_of
+from ..recipe_core import AsyncRecipeCore, kv_of, uses_test_server
 from ..recipe_core.watches import watch_key
 from .presence import AsyncPresence, Entries
+from .release_reader import ReleaseReader
 from .watch_loop import AsyncWatchLoop, follow_resets
 
 M = TypeVar("M")
@@ -63,8 +69,6 @@ INVALID_RETRY_SECONDS: Final = 30.0
 REPORT_TTL_SECONDS: Final = 30
 REPORT_AFTER_SECONDS: Final = 1.0
 """Delay before the first status report, so that short-lived processes write none."""
-MAX_LISTED_ENVS: Final = 50
-"""The number of environments per application that a message names. Each costs one read."""
 
 Source: TypeAlias = Literal["etcd", "copy", "defaults"]
 """The origin of the current settings. ``"copy"`` is the cache file."""
@@ -112,86 +116,6 @@ class SettingsOptions(Generic[M]):
         except SettingsError:
             return False
         return bool(made) if isinstance(made, Mapping) else True
-
-
-class ReleaseReader:
-    """A reader for the releases of a list of layers.
-
-    It caches nothing, because a release number can refer to different values after a restore.
-    """
-
-    def __init__(self, kv: AsyncKV, layers: Sequence[Layer]) -> None:
-        self._kv = kv
-        self._layers = layers
-
-    async def read_active(self) -> Releases:
-        """Return the active release of each layer, or raise SettingsError if one is unreadable."""
-        pointers, _ = await self.pointers()
-        chosen = {layer: Pointer.from_json(data).release for layer, data in pointers.items()}
-        return await self.read(chosen)
-
-    async def pointers(self) -> tuple[Mapping[Layer, bytes | None], int]:
-        """Return every layer's stored pointer at a single revision, and that revision."""
-        while True:
-            stored: dict[Layer, bytes | None] = {}
-            revision = 0
-            try:  # not a transaction: etcd before 3.5.5 crashes when a read-only one is canceled
-                for layer in self._layers:
-                    found = await self._kv.range(layer.pointer, revision=revision)
-                    stored[layer] = found[0].value if found.kvs else None
-                    revision = revision or found.revision
-            except Compacted:
-                continue
-            except PermissionDenied as error:
-                prefix = self._layers[len(stored)].prefix
-                error.add_note(f"check the names in {prefix!r}, or grant read access to the prefix")
-                raise
-            return stored, revision
-
-    async def read(self, chosen: Mapping[Layer, int]) -> Releases:
-        """Return the given release of each layer, skipping layers whose number is 0.
-
-        Raises:
-            SettingsError: A release is missing or cannot be parsed.
-        """
-        found: dict[Layer, tuple[int, Mapping[str, Any]]] = {}
-        for layer, number in chosen.items():
-            if not number:
-                continue
-            kv = await self._kv.get(layer.release(number))
-            if kv is None:
-                raise SettingsError(f"release {number} of {layer} is missing")
-            found[layer] = number, Release.from_json(number, kv.value).values
-        return found
-
-    async def missing_env(self) -> MissingEnvironment:
-        """Look up the alternatives to the last layer's environment. Failed reads do not raise."""
-        own, incomplete = self._layers[-1], ""
-        found: set[str] = set()
-        for app in dict.fromkeys(layer.app for layer in self._layers):
-            prefix = f"{ROOT}/{app}/"
-            try:
-                if not await self._collect_envs(prefix.encode(), found):
-                    incomplete = "there may be more"
-            except PermissionDenied:
-                incomplete = f"no permission to list {prefix!r}"
-            except EtcdError as error:
-                incomplete = f"cannot list {prefix!r}: {type(error).__name__}"
-                break
-        return MissingEnvironment(own, sorted(found - {own.env}), incomplete)
-
-    async def _collect_envs(self, prefix: bytes, found: set[str]) -> bool:
-        """Add an application's environments to ``found``, and return whether those are all."""
-        position, end = prefix, prefix_end(prefix)
-        for _ in range(MAX_LISTED_ENVS):
-            kvs = (await self._kv.range(position, end, limit=1, keys_only=True)).kvs
-            if not kvs:
-                return True
-            env, slash, name = kvs[0].key.removeprefix(prefix).partition(b"/")
-            if name == b"current":  # It sorts first. A misspelled environment has only reports.
-                found.add(text_of(env))
-            position = prefix_end(prefix + env + slash) if slash else kvs[0].key + b"\0"
-        return False
 
 
 class AsyncLiveSettings(Generic[M]):
@@ -583,3 +507,38 @@ class AsyncLiveSettings(Generic[M]):
             "labels": {str(name): str(value) for name, value in self._options.labels.items()},
         }
         return {f"{self._own.instances}{lease_id:x}": to_json(fields)}
+
+
+def new_settings(
+    core: AsyncRecipeCore,
+    app: str,
+    model: Any,
+    *,
+    env: str,
+    inherits: str | Iterable[str],
+    defaults: Mapping[str, Any] | PathLike | None,
+    cache_file: PathLike | None,
+    copy: PathLike | None,
+    labels: Mapping[str, str] | None,
+    instance: str | None,
+    resolve: Callable[[str], object] | None,
+    check_interval: Duration,
+    report: bool,
+    require_env: bool,
+) -> AsyncLiveSettings[Any]:
+    """Implement :meth:`AsyncClient.settings`."""
+    namespace = core.caller.full_key(b"").decode(errors="backslashreplace")
+    path = cache_path(cache_file, copy, is_isolated=uses_test_server(core))
+    options = SettingsOptions(
+        layers(app, env, inherits),
+        checker(model),
+        read_defaults(defaults),
+        None if path is None else ReleaseCacheFile(path, namespace),
+        environment.current().hostname() if instance is None else instance,
+        dict(labels or {}),
+        None if resolve is None else check_callback("resolve", resolve),
+        required_seconds("check_interval", check_interval),
+        flag("report", report),
+        flag("require_env", require_env),
+    )
+    return AsyncLiveSettings(core, options)

@@ -13,9 +13,9 @@ from ...errors import Compacted, EtcdError, InvalidArgument, LeaseNotFound, Refu
 from ...keys import KeyLike, LeaseLike, to_bytes
 from ...operations.lease import grant_until_known, revoke, to_ttl
 from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds
-from ...runtime.async_waiting import call, sleep
+from ...runtime.async_waiting import call, check_callback, sleep
 from ..kv import AsyncKV
-from ..recipe_core import core_of
+from ..recipe_core import AsyncRecipeCore, core_of, kv_of
 
 T = TypeVar("T")
 New = TypeVar("New", bound=KeyLike | None)
@@ -85,8 +85,20 @@ async def transact(
     retry: Retry,
     timeout: Duration | None,
 ) -> T:
-    """Run a function and commit its writes, retrying until its reads do not conflict."""
+    """Implement :meth:`AsyncClient.transact`."""
+    check_callback("function", function)
     check_isolation(isolation)
+    return await _transact(kv, function, isolation, retry, timeout)
+
+
+async def _transact(
+    kv: AsyncKV,
+    function: Callable[[AsyncTransaction], Awaitable[T]],
+    isolation: Isolation,
+    retry: Retry,
+    timeout: Duration | None,
+) -> T:
+    """Run a function and commit its writes, retrying until its reads do not conflict."""
     caller = core_of(kv).caller
     deadline = caller.deadline(timeout)
     attempt, attempts = StmAttempt(isolation), 1
@@ -130,7 +142,8 @@ async def update(
     timeout: Duration | None,
     ttl: Ttl | None = None,
 ) -> New:
-    """Atomically replace a key's value with ``function(value)``."""
+    """Implement :meth:`AsyncClient.update`."""
+    check_callback("function", function)
     if ttl is not None:
         if lease is not None:
             raise InvalidArgument("pass either ttl or lease, not both")
@@ -146,7 +159,7 @@ async def update(
             transaction.delete(key)
         return new
 
-    return await transact(kv, change, "serializable_snapshot", retry, timeout)
+    return await _transact(kv, change, "serializable_snapshot", retry, timeout)
 
 
 class _UpdateWithTtl:
@@ -203,7 +216,7 @@ class _UpdateWithTtl:
         while True:
             left = caller.left(self._deadline)
             try:
-                return await transact(kv, change, "serializable_snapshot", retry, left)
+                return await _transact(kv, change, "serializable_snapshot", retry, left)
             except LeaseNotFound:
                 if not self._is_attaching:  # raised by the application's function
                     raise
@@ -274,3 +287,8 @@ class AsyncSharedCounter:
         except ValueError:
             text = f"counter {self.key!r} must hold an integer; got {value!r:.100}"
             raise InvalidArgument(text) from None
+
+
+def new_counter(core: AsyncRecipeCore, name: KeyLike, ttl: Ttl | None) -> AsyncSharedCounter:
+    """Implement :meth:`AsyncClient.counter`."""
+    return AsyncSharedCounter(kv_of(core), name, ttl)

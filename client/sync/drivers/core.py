@@ -27,7 +27,6 @@ from ...runtime.flow import Flow, Metadata, Series
 from ...runtime.interrupts import current_shield, finalize, shielded, wait
 from ...runtime.timers import Timers
 from ...streams.release import RELEASE_SECONDS, Backlog
-from .. import lazy
 from ..release import drain
 from .runtime import SyncRuntime
 from .transports import reusing_setups
@@ -39,12 +38,6 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-_UNARY_SERVICES: Final = (
-    *("Auth", "Leases", "Maintenance", "Members", "MirrorProgress", "progress_key"),
-    *("SharedCounter", "transact", "update"),
-)
-"""The names in ``lazy`` that unary calls need."""
 
 
 class SyncCore(ClientCore["SyncPump[Any, Any]"]):
@@ -169,8 +162,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             from ...interceptors import exactly_once
 
             shutdown.save_modules(stored_json, exactly_once)
-            for name in _UNARY_SERVICES:
-                getattr(lazy, name)
+            self.shared.load_unary()
 
     def revoke_held(self) -> None:
         """Revoke the client's leases during interpreter shutdown, when no other thread runs."""

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipe_core/__init__.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipe_core/__init__.py by client/regenerate.py: edit that file.
 """Everything that a recipe may use of the client.
 
 A recipe gets the client's core as an :class:`RecipeCore`. The functions here, in leases.py and

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipe_core/watches.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipe_core/watches.py by client/regenerate.py: edit that file.
 """The watches of recipes. Each continues after a read; see :func:`.streams.watch.watch_after`."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/__init__.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/__init__.py by client/regenerate.py: edit that file.
 """The recipes: service discovery, dynamic configuration, job queues, barriers and mirrors."""
 
 from ..recipe_core import load_exactly_once

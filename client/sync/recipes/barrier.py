@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/barrier.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/barrier.py by client/regenerate.py: edit that file.
 """Distributed barriers and double barriers."""
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from contextlib import suppress
 from types import TracebackType
 from typing import Self
 
-from ...arguments import Duration, in_seconds, wait_seconds
+from ...arguments import Duration, Ttl, in_seconds, wait_seconds, whole_number
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -19,8 +19,9 @@ from ...errors import (
 )
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
 from ...operations.compare import mod_revision, version
+from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
-from ...recipes.lock_queue import leave
+from ...recipes.lock_queue import leave, prefix_of
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, run_to_completion, shielded, undone_by
@@ -282,6 +283,14 @@ class DoubleBarrier:
             listing = Txn().when(unchanged).then(put(self._list, json.dumps(names)))
             self._kv.commit(listing, retry="at_least_once")
         self._keys.sync()
+
+
+def new_double_barrier(
+    core: RecipeCore, name: KeyLike, count: int, ttl: Ttl, timeout: Duration | None
+) -> DoubleBarrier:
+    """Implement :meth:`Client.double_barrier`."""
+    count, prefix = whole_number("count", count, 1), prefix_of(name, ".barrier")
+    return DoubleBarrier(core, prefix, count, to_ttl(ttl), timeout)
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/job_claim.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/job_claim.py by client/regenerate.py: edit that file.
 """Claiming and releasing a job. The transactions are built in recipes/job_keys.py."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/job_dedup.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/job_dedup.py by client/regenerate.py: edit that file.
 """Lookup of the unfinished job that has a dedup key. The key layout is in recipes/job_keys.py."""
 
 from __future__ import annotations

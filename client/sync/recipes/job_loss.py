@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/job_loss.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/job_loss.py by client/regenerate.py: edit that file.
 """The signal that tells a worker that it has lost its job."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/job_queue.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/job_queue.py by client/regenerate.py: edit that file.
 """A distributed job queue with priorities, delays, retries and a dead-letter queue."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/live_view.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/live_view.py by client/regenerate.py: edit that file.
 """The watch cache behind mirrors, service discovery and parties."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/mirror.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/mirror.py by client/regenerate.py: edit that file.
 """A watch cache of the keys under a prefix."""
 
 from __future__ import annotations
@@ -7,9 +7,12 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
+from ...keys import KeyLike, to_bytes
 from ...recipes.mirroring.contents import MirroredKeys
+from ...recipes.mirroring.decoding import As, decoder
 from ...recipes.mirroring.key_dict import KeyDict, TextKey
 from ...results import KeyValue
+from ..recipe_core import RecipeCore
 from .live_view import LiveView
 
 V = TypeVar("V")
@@ -55,6 +58,11 @@ class Mirror(LiveView[V]):
         """
         found: KeyValue | None = self._contents.kvs.get(key)
         return found
+
+
+def new_mirror(core: RecipeCore, prefix: KeyLike, values: As[V]) -> Mirror[V]:
+    """Implement :meth:`Client.mirror`."""
+    return Mirror(core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values)))
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/mirror_copy.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/mirror_copy.py by client/regenerate.py: edit that file.
 """The destination side of a mirror: the replicated keys and the progress key."""
 
 from __future__ import annotations

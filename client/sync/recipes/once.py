@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/once.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/once.py by client/regenerate.py: edit that file.
 """Tasks that run once per period across several machines."""
 
 from __future__ import annotations
@@ -9,12 +9,16 @@ from functools import partial
 from typing import Final, TypeVar
 
 from ....base import environment
+from ...arguments import Ttl
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
 from ...errors import EtcdError
-from ...recipes.periods import Task
+from ...keys import KeyLike
+from ...operations.lease import to_ttl
+from ...recipes.lock_queue import holder_value
+from ...recipes.periods import Every, Task, task_for
 from ...runtime.events import ALARM_ERRORS
-from ...runtime.waiting import call
+from ...runtime.waiting import call, check_callback
 from ..election import Election
 from ..lock import Leadership
 from ..recipe_core import RecipeCore, kv_of
@@ -35,12 +39,16 @@ leader's lease has the same effect, but during an alarm it expires."""
 
 def once(
     core: RecipeCore,
-    task: Task,
+    name: KeyLike,
     work: Callable[[Leadership], object],
-    own_name: bytes,
-    ttl: int,
+    every: Every,
+    period: str | None,
+    ttl: Ttl,
 ) -> bool:
-    """Become leader and run the work unless it is done. Return whether this call completed it."""
+    """Implement :meth:`Client.once`: become leader, and run the work unless it is done."""
+    check_callback("work", work)
+    task = task_for(name, every, period, environment.current().local_now())
+    own_name, ttl = holder_value(None), to_ttl(ttl)
     kv, election = kv_of(core), Election(core, task.election)
     what = f"election {election._full_name}"
     campaign = partial(election._campaign_with_retries, own_name, ttl)

@@ -1,11 +1,15 @@
-# Generated from client/aio/recipes/party.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/party.py by client/regenerate.py: edit that file.
 """Group membership."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Self
 
+from ...arguments import Ttl
 from ...errors import InvalidArgument
+from ...keys import KeyLike
+from ...operations.lease import to_ttl
+from ...recipes.lock_queue import holder_value, prefix_of
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.waiting import shielded, undone_by
 from ..recipe_core import RecipeCore
@@ -71,6 +75,12 @@ class Party(LiveView[str]):
         if lease_id:
             self._own_key = f"{self._name}{lease_id:x}"
         return {f"{self._name}{lease_id:x}": self._value}
+
+
+def new_party(core: RecipeCore, name: KeyLike, value: str | None, ttl: Ttl) -> Party:
+    """Implement :meth:`Client.party`."""
+    shown = holder_value(value).decode()
+    return Party(core, prefix_of(name, ".party"), shown, to_ttl(ttl))
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/presence.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/presence.py by client/regenerate.py: edit that file.
 """Ephemeral keys that are recreated whenever they are lost."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/registration.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/registration.py by client/regenerate.py: edit that file.
 """Service registration."""
 
 from __future__ import annotations
@@ -10,18 +10,21 @@ from dataclasses import dataclass, replace
 from types import TracebackType
 from typing import Any, Final, Self
 
+from ...arguments import Duration, Ttl, flag, required_seconds
 from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, InvalidArgument
 from ...operations import members
+from ...operations.lease import to_ttl
 from ...recipes.discovery.address import host_towards, is_for_others, own_host, split_address
-from ...recipes.discovery.instance import Instance, check_instance
-from ...recipes.discovery.layouts import Layout
+from ...recipes.discovery.instance import Instance, check_instance, check_service
+from ...recipes.discovery.layouts import Layout, OwnLayout
 from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
 from ...runtime.waiting import (
     Event,
+    check_callback,
     cleanup,
     result_of,
     run_blocking,
@@ -322,6 +325,38 @@ class _RegisteredKeys(Presence):
             return left
         # Health may have expired during the write, and no later check would report a change.
         return math.inf if self._lease is None else 0.0
+
+
+def new_registration(
+    core: RecipeCore,
+    service: str,
+    address: str,
+    *,
+    metadata: Mapping[str, Any] | None,
+    weight: int,
+    ttl: Ttl,
+    id: str | None,  # noqa: A002
+    ready: bool,
+    check: Callable[[], object] | None,
+    check_interval: Duration,
+    drain: Duration,
+    layout: Layout | None,
+) -> Registration:
+    """Implement :meth:`Client.register`."""
+    options = RegistrationOptions(
+        check_service(service),
+        address,
+        id,
+        metadata,
+        weight,
+        to_ttl(ttl),
+        flag("ready", ready),
+        None if check is None else check_callback("check", check),
+        required_seconds("check_interval", check_interval),
+        required_seconds("drain", drain, or_zero=True),
+        layout or OwnLayout(),
+    )
+    return Registration(core, options)
 
 
 __generated__ = True  # for runtime/reentrancy.py

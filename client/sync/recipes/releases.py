@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/releases.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/releases.py by client/regenerate.py: edit that file.
 """Publishing releases of an application's dynamic configuration."""
 
 from __future__ import annotations
@@ -7,10 +7,12 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from ....base import environment
+from ...endpoints import PathLike
 from ...errors import InvalidArgument, SettingsError
 from ...keys import prefix_end, text_of
 from ...operations.compare import mod_revision
 from ...operations.txn import Txn, put
+from ...recipes.configuration.files import read_defaults
 from ...recipes.configuration.model import StoredModel, Values
 from ...recipes.configuration.release import (
     Canary,
@@ -27,7 +29,7 @@ from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...recipes.configuration.selection import Selection
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ..recipe_core import RecipeCore, kv_of
-from .settings import ReleaseReader
+from .release_reader import ReleaseReader
 
 
 class Releases:
@@ -521,6 +523,18 @@ def _name(author: str | None) -> str:
         return environment.current().username()
     except (KeyError, OSError):  # a container without a user database
         return "unknown"
+
+
+def new_releases(
+    core: RecipeCore,
+    app: str,
+    model: Any,
+    env: str,
+    inherits: str | Iterable[str],
+    defaults: Mapping[str, Any] | PathLike | None,
+) -> Releases:
+    """Implement :meth:`Client.releases`."""
+    return Releases(core, app, env, inherits, read_defaults(defaults), StoredModel(model))
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/services.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/services.py by client/regenerate.py: edit that file.
 """Service discovery: a watch cache of a service's instances."""
 
 from __future__ import annotations
@@ -9,17 +9,22 @@ from itertools import accumulate
 from typing import Any, Final, Literal
 
 from ....base import environment
+from ...arguments import Duration, required_seconds
+from ...endpoints import PathLike
 from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, NoInstances
+from ...keys import to_bytes
+from ...recipes.cache_file import cache_path
 from ...recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile
-from ...recipes.discovery.instance import Instance
+from ...recipes.discovery.instance import Instance, check_service, check_share
+from ...recipes.discovery.layouts import Layout, OwnLayout
 from ...recipes.discovery.live_instances import LiveInstances
 from ...results import RangeResult
 from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.waiting import cleanup, run_blocking, shielded, sleep
-from .. import lazy
-from ..recipe_core import RecipeCore
+from ..recipe_core import RecipeCore, uses_test_server
+from . import lazy_grpc as lazy
 from .live_view import Changes, LiveView
 
 START_SECONDS: Final = 1.0
@@ -222,6 +227,26 @@ class Services(LiveView[Instance]):
         except (OSError, TypeError, ValueError) as error:
             problem = f"cache file {cache_file.path} cannot be written: {error}"
             events.recipe_failing(self._description, problem)
+
+
+def new_services(
+    core: RecipeCore,
+    service: str,
+    protected_share: float,
+    grace: Duration,
+    layout: Layout | None,
+    cache_file: PathLike | None,
+    copy: PathLike | None,
+) -> Services:
+    """Implement :meth:`Client.services`."""
+    name, layout = check_service(service), layout or OwnLayout()
+    share, grace_seconds = check_share(protected_share), required_seconds("grace", grace)
+    contents = LiveInstances(name, layout, share, grace_seconds)
+    prefix = to_bytes(layout.prefix(name))
+    owner = core.caller.full_key(prefix).decode(errors="backslashreplace")
+    path = cache_path(cache_file, copy, is_isolated=uses_test_server(core))
+    file = None if path is None else InstanceCacheFile(path, owner)
+    return Services(core, prefix, contents, file)
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/transaction.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/transaction.py by client/regenerate.py: edit that file.
 """Software transactional memory (STM), atomic updates and counters."""
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from ...errors import Compacted, EtcdError, InvalidArgument, LeaseNotFound, Refu
 from ...keys import KeyLike, LeaseLike, to_bytes
 from ...operations.lease import grant_until_known, revoke, to_ttl
 from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds
-from ...runtime.waiting import call, sleep
+from ...runtime.waiting import call, check_callback, sleep
 from ..kv import KV
-from ..recipe_core import core_of
+from ..recipe_core import RecipeCore, core_of, kv_of
 
 T = TypeVar("T")
 New = TypeVar("New", bound=KeyLike | None)
@@ -86,8 +86,20 @@ def transact(
     retry: Retry,
     timeout: Duration | None,
 ) -> T:
-    """Run a function and commit its writes, retrying until its reads do not conflict."""
+    """Implement :meth:`Client.transact`."""
+    check_callback("function", function)
     check_isolation(isolation)
+    return _transact(kv, function, isolation, retry, timeout)
+
+
+def _transact(
+    kv: KV,
+    function: Callable[[Transaction], T],
+    isolation: Isolation,
+    retry: Retry,
+    timeout: Duration | None,
+) -> T:
+    """Run a function and commit its writes, retrying until its reads do not conflict."""
     caller = core_of(kv).caller
     deadline = caller.deadline(timeout)
     attempt, attempts = StmAttempt(isolation), 1
@@ -131,7 +143,8 @@ def update(
     timeout: Duration | None,
     ttl: Ttl | None = None,
 ) -> New:
-    """Atomically replace a key's value with ``function(value)``."""
+    """Implement :meth:`Client.update`."""
+    check_callback("function", function)
     if ttl is not None:
         if lease is not None:
             raise InvalidArgument("pass either ttl or lease, not both")
@@ -147,7 +160,7 @@ def update(
             transaction.delete(key)
         return new
 
-    return transact(kv, change, "serializable_snapshot", retry, timeout)
+    return _transact(kv, change, "serializable_snapshot", retry, timeout)
 
 
 class _UpdateWithTtl:
@@ -204,7 +217,7 @@ class _UpdateWithTtl:
         while True:
             left = caller.left(self._deadline)
             try:
-                return transact(kv, change, "serializable_snapshot", retry, left)
+                return _transact(kv, change, "serializable_snapshot", retry, left)
             except LeaseNotFound:
                 if not self._is_attaching:  # raised by the application's function
                     raise
@@ -275,6 +288,11 @@ class SharedCounter:
         except ValueError:
             text = f"counter {self.key!r} must hold an integer; got {value!r:.100}"
             raise InvalidArgument(text) from None
+
+
+def new_counter(core: RecipeCore, name: KeyLike, ttl: Ttl | None) -> SharedCounter:
+    """Implement :meth:`Client.counter`."""
+    return SharedCounter(kv_of(core), name, ttl)
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -1,4 +1,4 @@
-# Generated from client/aio/recipes/watch_loop.py by client/regenerate.py: edit that file instead.
+# Generated from client/aio/recipes/watch_loop.py by client/regenerate.py: edit that file.
 """The background loop that runs a recipe's watch and restarts it after errors."""
 
 from __future__ import annotations

@@ -15,7 +15,8 @@ import pytest
 
 import etcd_pinwheel
 from etcd_pinwheel.client.aio import lazy as async_lazy
-from etcd_pinwheel.client.sync import lazy
+from etcd_pinwheel.client.sync import lazy, lazy_kv
+from etcd_pinwheel.client.sync.recipes import lazy_grpc
 
 NOT_AT_THE_START = (
     *("asyncio", "difflib", "grpc", "hashlib", "ssl", "structlog", "tempfile", "tomllib"),
@@ -45,7 +46,7 @@ def test_a_client_loads_no_recipe_and_no_library_that_it_may_not_need() -> None:
     subprocess.run([sys.executable, "-c", program], check=True)
 
 
-@pytest.mark.parametrize("package", [lazy, async_lazy])
+@pytest.mark.parametrize("package", [lazy, async_lazy, lazy_kv, lazy_grpc])
 def test_type_checkers_see_the_names_that_are_imported_on_use(package: ModuleType) -> None:
     tree = ast.parse(Path(package.__file__ or "").read_text())
     imports = [node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]

@@ -7,7 +7,7 @@ from pydantic_settings import BaseSettings
 from etcd_pinwheel import CallError, Client, PermissionDenied, SettingsError
 from etcd_pinwheel.client.integrations.pydantic_settings import EtcdSettingsSource
 from etcd_pinwheel.client.recipes.configuration.selection import Selection
-from etcd_pinwheel.client.sync.recipes.settings import ReleaseReader
+from etcd_pinwheel.client.sync.recipes.release_reader import ReleaseReader
 from etcd_pinwheel.testing import LocalMember
 
 pytestmark = pytest.mark.process

@@ -1,0 +1,20 @@
+"""The names that ``grpc_channel()`` imports on first use, because grpcio is slow to import."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ....base.lazy import lazy_attributes
+
+if TYPE_CHECKING:
+    from grpc import ChannelCredentials as ChannelCredentials
+
+    from ..drivers.service_channel import AsyncServiceChannel as AsyncServiceChannel
+else:
+    __getattr__, __dir__ = lazy_attributes(
+        __name__,
+        {
+            "ChannelCredentials": "grpc",
+            "AsyncServiceChannel": "..drivers.service_channel",
+        },
+    )

@@ -1,0 +1,106 @@
+"""Reads of the releases of dynamic configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from ...errors import (
+    Compacted,
+    EtcdError,
+    PermissionDenied,
+    SettingsError,
+)
+from ...keys import prefix_end, text_of
+from ...recipes.configuration.cache_file import Releases
+from ...recipes.configuration.environments import MissingEnvironment
+from ...recipes.configuration.release import (
+    ROOT,
+    Layer,
+    Pointer,
+    Release,
+)
+from ..kv import AsyncKV
+
+MAX_LISTED_ENVS: Final = 50
+"""The number of environments per application that a message names. Each costs one read."""
+
+
+class ReleaseReader:
+    """A reader for the releases of a list of layers.
+
+    It caches nothing, because a release number can refer to different values after a restore.
+    """
+
+    def __init__(self, kv: AsyncKV, layers: Sequence[Layer]) -> None:
+        self._kv = kv
+        self._layers = layers
+
+    async def read_active(self) -> Releases:
+        """Return the active release of each layer, or raise SettingsError if one is unreadable."""
+        pointers, _ = await self.pointers()
+        chosen = {layer: Pointer.from_json(data).release for layer, data in pointers.items()}
+        return await self.read(chosen)
+
+    async def pointers(self) -> tuple[Mapping[Layer, bytes | None], int]:
+        """Return every layer's stored pointer at a single revision, and that revision."""
+        while True:
+            stored: dict[Layer, bytes | None] = {}
+            revision = 0
+            try:  # not a transaction: etcd before 3.5.5 crashes when a read-only one is canceled
+                for layer in self._layers:
+                    found = await self._kv.range(layer.pointer, revision=revision)
+                    stored[layer] = found[0].value if found.kvs else None
+                    revision = revision or found.revision
+            except Compacted:
+                continue
+            except PermissionDenied as error:
+                prefix = self._layers[len(stored)].prefix
+                error.add_note(f"check the names in {prefix!r}, or grant read access to the prefix")
+                raise
+            return stored, revision
+
+    async def read(self, chosen: Mapping[Layer, int]) -> Releases:
+        """Return the given release of each layer, skipping layers whose number is 0.
+
+        Raises:
+            SettingsError: A release is missing or cannot be parsed.
+        """
+        found: dict[Layer, tuple[int, Mapping[str, Any]]] = {}
+        for layer, number in chosen.items():
+            if not number:
+                continue
+            kv = await self._kv.get(layer.release(number))
+            if kv is None:
+                raise SettingsError(f"release {number} of {layer} is missing")
+            found[layer] = number, Release.from_json(number, kv.value).values
+        return found
+
+    async def missing_env(self) -> MissingEnvironment:
+        """Look up the alternatives to the last layer's environment. Failed reads do not raise."""
+        own, incomplete = self._layers[-1], ""
+        found: set[str] = set()
+        for app in dict.fromkeys(layer.app for layer in self._layers):
+            prefix = f"{ROOT}/{app}/"
+            try:
+                if not await self._collect_envs(prefix.encode(), found):
+                    incomplete = "there may be more"
+            except PermissionDenied:
+                incomplete = f"no permission to list {prefix!r}"
+            except EtcdError as error:
+                incomplete = f"cannot list {prefix!r}: {type(error).__name__}"
+                break
+        return MissingEnvironment(own, sorted(found - {own.env}), incomplete)
+
+    async def _collect_envs(self, prefix: bytes, found: set[str]) -> bool:
+        """Add an application's environments to ``found``, and return whether those are all."""
+        position, end = prefix, prefix_end(prefix)
+        for _ in range(MAX_LISTED_ENVS):
+            kvs = (await self._kv.range(position, end, limit=1, keys_only=True)).kvs
+            if not kvs:
+                return True
+            env, slash, name = kvs[0].key.removeprefix(prefix).partition(b"/")
+            if name == b"current":  # It sorts first. A misspelled environment has only reports.
+                found.add(text_of(env))
+            position = prefix_end(prefix + env + slash) if slash else kvs[0].key + b"\0"
+        return False
