@@ -39,12 +39,11 @@ def balances_addresses(balancer: Balancer) -> bool:
 class SharesWithDriver:
     """The base class of ``health_aware``, which shares two objects with the driver.
 
-    They are private, so that no attribute of an application's subclass collides with them.
+    They are private, so that no attribute of an application's subclass collides with them. There is
+    no ``__init__``, which a subclass with several base classes would reach through ``super()``.
     """
 
-    _published_pickers: Sequence[Any] = _NO_PICKERS  # a subclass may skip __init__
-
-    def __init__(self, budget: Budget, pickers: Sequence[Any]) -> None:
+    def _share_with_driver(self, budget: Budget, pickers: Sequence[Any]) -> None:
         self._shared_budget = budget
         self._published_pickers = pickers
 
@@ -61,7 +60,7 @@ def pickers_of(balancer: Balancer) -> Sequence[Any]:
     Any other balancer sees every pick and outcome, including a wrapper with ``__getattr__``.
     """
     if issubclass(type(balancer), SharesWithDriver):  # a proxy can deceive isinstance
-        return cast("SharesWithDriver", balancer)._published_pickers
+        return getattr(balancer, "_published_pickers", _NO_PICKERS)  # __init__ may be skipped
     return _NO_PICKERS
 
 

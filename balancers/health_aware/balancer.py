@@ -44,7 +44,7 @@ class HealthAware(SharesWithDriver):
         self.__bridge = LegacyBridge(self, policy)
         self.__route: Policy | LegacyBridge = policy
         """The receiver of requests: the bridge only if ``pick`` or ``done`` is overridden."""
-        SharesWithDriver.__init__(self, policy.members.budget, policy.pickers.by_kind)
+        self._share_with_driver(policy.members.budget, policy.pickers.by_kind)
 
     @property
     def safeguards(self) -> Safeguards:

@@ -158,3 +158,16 @@ async def test_a_hung_member_gets_no_more_calls_than_without_a_picker(cluster, c
     found = await calls_sent_into_a_hang(await warm(connect()), member, call)
     print(found, without)
     assert 0 < found <= 1.1 * without + 2  # either count varies by a tenth between seeds
+
+
+def test_a_subclass_reaches_its_next_base_class_through_super():
+    class Counting:
+        def __init__(self):
+            self.picks = 0
+
+    class Subclass(HealthAware, Counting):
+        def __init__(self, random):
+            HealthAware.__init__(self, random)
+            super(HealthAware, self).__init__()
+
+    assert Subclass(Random(0)).picks == 0
