@@ -62,6 +62,14 @@ def _inherited() -> Isolation | None:
 active = _inherited()
 
 
+def current() -> Isolation | None:
+    """Return the active isolation. A preloaded worker may get the variable after its imports."""
+    global active
+    if active is None and VARIABLE in os.environ:
+        active = _inherited()
+    return active
+
+
 def activate(url: str, directory: str) -> Isolation:
     """Isolate the future clients of this process and of its subprocesses."""
     global active

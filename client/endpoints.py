@@ -289,9 +289,8 @@ def find_url(written: str, urls: Container[str]) -> str:
 
 def active_isolation() -> isolation.Isolation | None:
     """Return the state of ``pytest --etcd-isolate``, or None if it does not apply to the caller."""
-    if isolation.active is None or environment.current().is_simulated:
-        return None
-    return isolation.active
+    active = isolation.current()
+    return None if active is None or environment.current().is_simulated else active
 
 
 def isolated_endpoints(
