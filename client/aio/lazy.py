@@ -6,7 +6,6 @@ Most applications need few of them. Annotations refer to them as ``lazy.Name``, 
 
 from __future__ import annotations
 
-import sys
 from typing import TYPE_CHECKING
 
 from ...base.lazy import lazy_attributes
@@ -104,4 +103,4 @@ def load_unary() -> None:
     """Load what unary calls use, because a finalizer cannot import it during shutdown."""
     services = ("AsyncAuth", "AsyncLeases", "AsyncMaintenance", "AsyncMembers")
     for name in (*services, "new_counter", "stop_mirror", "transact", "update"):
-        getattr(sys.modules[__name__], name)
+        globals()["__getattr__"](name)  # a test may have removed this module from sys.modules

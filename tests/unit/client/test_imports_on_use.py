@@ -66,3 +66,15 @@ def test_annotations_of_public_methods_can_be_resolved(name: str) -> None:
         if not attribute.startswith("_"):
             function = getattr(method, "func", method)  # a cached_property has one
             assert "return" in typing.get_type_hints(function), attribute
+
+
+@pytest.mark.usefixtures("no_coverage_in_children")
+def test_the_exit_is_silent_if_the_modules_were_removed():
+    program = (
+        "import sys, unittest.mock\n"
+        "with unittest.mock.patch.dict(sys.modules):\n"
+        "    from etcd_pinwheel import Client\n"
+        "    etcd = Client('127.0.0.1:1', transport='http2')\n"
+    )
+    done = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True)
+    assert done.stderr == b""
