@@ -25,6 +25,8 @@ _PASTE_ARTIFACTS: Final = (
 class UndecodableText(ValueError):
     """Bytes that are invalid in their encoding. The message names the line, never its contents."""
 
+    __module__ = "etcd_pinwheel.text_files"  # so that 1.0.0 can unpickle it
+
 
 def decode_text(data: bytes, encoding: str | None = None) -> str:
     """Decode a text file, and remove its byte-order mark. Line endings are left unchanged.

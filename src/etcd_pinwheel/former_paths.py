@@ -3,7 +3,7 @@
 Editors insert such imports, and pickles contain them. A module in ``FORMER_HOMES`` is rebuilt on
 import from the modules that define its public names today, so that table has no targets to keep up
 to date. A module that moved as a whole is an alias of the module at its new path. Add a row only
-for a documented path, or for a module with a class that can be pickled.
+for a path that tests/promises records, or for a module with a class that can be pickled.
 """
 
 from __future__ import annotations
@@ -239,5 +239,5 @@ def _import(module: str) -> ModuleType:
 
 
 def _public(name: str) -> Any:
-    package = import_module(".", __package__)
+    package = import_module(__name__.partition(".")[0])
     return getattr(package, name, None) or getattr(_import("client.balancing"), name)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 from importlib import import_module
 from pkgutil import iter_modules
 
@@ -41,3 +42,19 @@ def test_the_modules_of_a_moved_package_are_aliases(old, new):
         if f"{old}.{name}" not in MOVED_MODULES:
             moved = import_module(f"etcd_pinwheel.{old}.{name}")
             assert moved is import_module(f"{package.__name__}.{name}")
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        "environment.SimulationError",
+        "nesting.TooDeep",
+        "pem_files.PemError",
+        "text_files.UndecodableText",
+    ],
+)
+def test_an_exception_is_pickled_under_its_released_path(path):
+    """Workers of two versions exchange errors, with their causes, during a rolling upgrade."""
+    module, _, name = f"etcd_pinwheel.{path}".rpartition(".")
+    kind = getattr(import_module(module), name)
+    assert pickle.dumps(kind, 0).startswith(f"c{module}\n{name}\n".encode())
