@@ -32,7 +32,7 @@ def test_installed_modules_use_relative_imports():
 
 def test_recipes_do_not_take_the_core_from_another_object():
     """That needs no import, so import-linter cannot see it. ``core_of`` narrows the type."""
-    reach = re.compile(r"\._caller\b|\._bound_core\b|(?<!\bself)(?<!\bqueue)\._core\b")
+    reach = re.compile(r"\._caller\b|\._bound_core\b|(?<!\bself)(?<!JobClaim\(queue)\._core\b")
     recipes = [
         path
         for path in (ROOT / "client" / "aio").rglob("*.py")

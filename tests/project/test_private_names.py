@@ -10,6 +10,7 @@ import grpc
 import pytest
 
 from tests.support.paths import ROOT
+from tests.support.wheels import installed_files
 
 PRIVATE = re.compile(r"_[A-Za-z]\w*")
 STANDARD_LIBRARY = {  # make prove-pythons covers these
@@ -27,9 +28,7 @@ UNAVOIDABLE = {  # each fails with a clear message, or is optional
 
 
 def parse_package():
-    package = ROOT / "src" / "etcd_pinwheel"
-    links = [each.resolve() for each in package.iterdir() if each.is_symlink()]
-    files = {file for folder in [package, *links] for file in folder.rglob("*.py")}
+    files = [file for file in installed_files().values() if file.suffix == ".py"]
     return {file.relative_to(ROOT).as_posix(): ast.parse(file.read_bytes()) for file in files}
 
 
