@@ -2,7 +2,7 @@
 
 Imports dominate the run time of a short script, and most scripts need few of the package's modules.
 A module that uses this also imports the same names under ``TYPE_CHECKING``, for type checkers and
-editors. An annotation such as ``recipes.Lock`` still works with ``typing.get_type_hints``.
+editors. An annotation such as ``lazy.Lock`` still works with ``typing.get_type_hints``.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
-from . import lazy_kv as lazy
+from . import lazy_kv
 from .drivers.core import AsyncCore
 
 Key = TypeVar("Key", bound=KeyLike)
@@ -31,7 +31,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
         timeout: Duration | None = None,
-    ) -> lazy.GetManyResult:
+    ) -> lazy_kv.GetManyResult:
         """Read any number of keys at one revision.
 
         Example::
@@ -95,7 +95,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.PutManyResult: ...
+    ) -> lazy_kv.PutManyResult: ...
     @overload
     async def put_many(  # pyright: ignore[reportOverlappingOverload]
         self,
@@ -108,7 +108,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.PutManyResult: ...
+    ) -> lazy_kv.PutManyResult: ...
     @overload
     async def put_many(
         self,
@@ -121,7 +121,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.PutManyResult: ...
+    ) -> lazy_kv.PutManyResult: ...
     async def put_many(
         self,
         items: Mapping[Any, KeyLike]
@@ -135,7 +135,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.PutManyResult:
+    ) -> lazy_kv.PutManyResult:
         """Write any number of keys. Each batch is atomic, but the whole operation is not.
 
         If a key is repeated, its last value wins. If the call is interrupted or canceled, the
@@ -196,7 +196,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.DeleteManyResult:
+    ) -> lazy_kv.DeleteManyResult:
         """Delete any number of keys. Each batch is atomic, but the whole operation is not.
 
         Deleting a missing key is not an error. If the call is interrupted or canceled, the

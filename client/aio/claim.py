@@ -188,7 +188,7 @@ class AsyncClaim:
         backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS)
         while True:
             try:
-                response = await self._core.call(commit, self._queue.look(own))
+                response = await self._core.run_operation(commit, self._queue.look(own))
                 position = Position.of(response, own)
                 self._holder = position.holder
                 if position.own is None:

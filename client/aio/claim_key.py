@@ -79,7 +79,7 @@ class ClaimKey(ReservedKey):
         before, self._unconfirmed = self._unconfirmed, value
         txn = self._queue.join(self.lease.id, value)
         try:
-            response = await self._core.call(commit_until_known, txn, None, unanswered)
+            response = await self._core.run_operation(commit_until_known, txn, None, unanswered)
         except (NotSent, Refused):
             self._unconfirmed = before
             raise

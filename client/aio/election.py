@@ -365,7 +365,9 @@ class AsyncLeaderWatch:
         A restored store that has caught up with its former revision resumes the watch normally.
         """
         try:
-            found = await self._core.call(range_, self._prefix, prefix=True, revision=self.revision)
+            found = await self._core.run_operation(
+                range_, self._prefix, prefix=True, revision=self.revision
+            )
             is_valid = self._state.matches(found)
         except (Compacted, FutureRevision):
             is_valid = False
@@ -395,7 +397,7 @@ class AsyncLeaderWatch:
 
     async def _start(self) -> None:
         """Read all candidates and watch for changes after that revision."""
-        found = await self._core.call(range_, self._prefix, prefix=True)
+        found = await self._core.run_operation(range_, self._prefix, prefix=True)
         watch = watch_after(self._core, found.revision, self._prefix, prefix=True)
         await watch.open()
         earlier, self._watch = self._watch, watch

@@ -14,7 +14,7 @@ from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
-from . import lazy_kv as lazy
+from . import lazy_kv
 from .bulk import AsyncBulk
 from .conditional import AsyncConditionalWrites
 
@@ -461,7 +461,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         from_key: bool = False,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[lazy.WatchFilter | str] = (),
+        filters: Iterable[lazy_kv.WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -470,7 +470,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
         max_outage: Duration | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.AsyncWatch:
+    ) -> lazy_kv.AsyncWatch:
         """Watch a key or a range of keys for changes.
 
         Example::
@@ -539,7 +539,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
             max_outage=max_outage,
             timeout=timeout,
         )
-        return lazy.AsyncWatch(core, options)
+        return lazy_kv.AsyncWatch(core, options)
 
     def watch_prefix(
         self,
@@ -547,7 +547,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         *,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[lazy.WatchFilter | str] = (),
+        filters: Iterable[lazy_kv.WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -556,7 +556,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
         max_outage: Duration | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.AsyncWatch:
+    ) -> lazy_kv.AsyncWatch:
         """Watch all keys that start with a prefix, like :meth:`watch` with ``prefix=True``.
 
         Args:
@@ -599,7 +599,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
         timeout: Duration | None = None,
-    ) -> lazy.AsyncLease:
+    ) -> lazy_kv.AsyncLease:
         """Create a lease that is kept alive in the background.
 
         Entering the ``async with`` block grants the lease. Leaving the block revokes the lease,
@@ -626,4 +626,4 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         from ..streams.lease import lease
 
         core = self._core
-        return lazy.AsyncLease(core, lease(core.caller, ttl, id=id, timeout=timeout))
+        return lazy_kv.AsyncLease(core, lease(core.caller, ttl, id=id, timeout=timeout))

@@ -64,7 +64,7 @@ class AsyncLease:
         self._core = core
         self._caller, self._run = core.caller, core.run
         self._context, self._metadata = core.caller.hook_context(), core.caller.options.metadata
-        """The context variables and the metadata for the checks of claims on this lease."""
+        """The context variables and the metadata for the sweeper's reads of this lease's claims."""
         self._opening = opening
         self._revoke_on_exit = revoke_on_exit
         """False for a lease that was granted elsewhere and outlives this object."""

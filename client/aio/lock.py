@@ -354,7 +354,7 @@ async def read_holder(
     core: AsyncRecipeCore, prefix: bytes, timeout: Duration | None
 ) -> KeyValue | None:
     """Read the key of a lock's holder or an election's leader, or None if there is none."""
-    found = await core.call(
+    found = await core.run_operation(
         range_,
         prefix,
         prefix=True,
@@ -369,10 +369,10 @@ async def read_holder(
 def new_lock(
     core: AsyncRecipeCore,
     name: KeyLike,
+    value: KeyLike | None,
     ttl: Ttl | None,
     lease: AsyncLease | None,
     timeout: Duration | None,
-    value: KeyLike | None,
     *,
     shared: bool = False,
     limit: int = 1,

@@ -373,7 +373,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(self._core, name, ttl, lease, timeout, value, shared=shared)
+        return lazy.new_lock(self._core, name, value, ttl, lease, timeout, shared=shared)
 
     def semaphore(
         self,
@@ -402,7 +402,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(self._core, name, ttl, lease, timeout, value, limit=limit)
+        return lazy.new_lock(self._core, name, value, ttl, lease, timeout, limit=limit)
 
     def barrier(self, name: KeyLike) -> lazy.AsyncBarrier:
         """Create a handle for a distributed barrier.

@@ -3,10 +3,13 @@
 =====================  ==========================  ================================================
 Feature                Here                        In ``aio`` and ``aio/recipes``
 =====================  ==========================  ================================================
-Locks, semaphores      lock_queue, claim_log       lock, claim, claim_key, reserved_key, sweeper
+Locks, semaphores      lock_queue, claim_log       lock, claim, claim_key, reserved_key, sweeper,
+                                                   key_deletion
 Elections              lock_queue, election_state  election, leader_task, term
 Once per period        periods                     once
 Job queues             job_keys, job_rules         job_queue, job_claim, job_dedup, job_loss
+Barriers, parties      lock_queue                  barrier, party
+Atomic updates         (operations/stm)            transaction
 Watch caches           mirroring                   mirror, live_view
 Cluster mirrors        mirroring                   mirror_maker, mirror_copy, mirror_stop
 Service discovery      discovery                   services, registration, presence

@@ -60,6 +60,7 @@ threads: Final[dict[int, int]] = {}
 """The nesting depth of each thread that is currently inside the client, by thread ID."""
 
 _OWN: Final = tuple(package.__name__ for package in (balancers, client, http2, protos))
+"""Frames of any other package count as the application, so ``base`` must not call the client."""
 _TRANSPARENT_MODULES: Final = frozenset({"contextlib", "functools"})
 """Modules through which the client calls itself."""
 _entries: Final[set[CodeType]] = set()

@@ -10,7 +10,7 @@ from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
-from . import lazy_kv as lazy
+from . import lazy_kv
 from .drivers.core import SyncCore
 
 Key = TypeVar("Key", bound=KeyLike)
@@ -32,7 +32,7 @@ class Bulk(Configurable[SyncCore]):
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
         timeout: Duration | None = None,
-    ) -> lazy.GetManyResult:
+    ) -> lazy_kv.GetManyResult:
         """Read any number of keys at one revision.
 
         Example::
@@ -96,7 +96,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.PutManyResult: ...
+    ) -> lazy_kv.PutManyResult: ...
     @overload
     def put_many(  # pyright: ignore[reportOverlappingOverload]
         self,
@@ -109,7 +109,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.PutManyResult: ...
+    ) -> lazy_kv.PutManyResult: ...
     @overload
     def put_many(
         self,
@@ -122,7 +122,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.PutManyResult: ...
+    ) -> lazy_kv.PutManyResult: ...
     def put_many(
         self,
         items: Mapping[Any, KeyLike] | Iterable[tuple[KeyLike, KeyLike]],
@@ -134,7 +134,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.PutManyResult:
+    ) -> lazy_kv.PutManyResult:
         """Write any number of keys. Each batch is atomic, but the whole operation is not.
 
         If a key is repeated, its last value wins. If the call is interrupted or canceled, the
@@ -195,7 +195,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.DeleteManyResult:
+    ) -> lazy_kv.DeleteManyResult:
         """Delete any number of keys. Each batch is atomic, but the whole operation is not.
 
         Deleting a missing key is not an error. If the call is interrupted or canceled, the

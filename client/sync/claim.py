@@ -189,7 +189,7 @@ class Claim:
         backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS)
         while True:
             try:
-                response = self._core.call(commit, self._queue.look(own))
+                response = self._core.run_operation(commit, self._queue.look(own))
                 position = Position.of(response, own)
                 self._holder = position.holder
                 if position.own is None:

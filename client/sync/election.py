@@ -366,7 +366,9 @@ class LeaderWatch:
         A restored store that has caught up with its former revision resumes the watch normally.
         """
         try:
-            found = self._core.call(range_, self._prefix, prefix=True, revision=self.revision)
+            found = self._core.run_operation(
+                range_, self._prefix, prefix=True, revision=self.revision
+            )
             is_valid = self._state.matches(found)
         except (Compacted, FutureRevision):
             is_valid = False
@@ -396,7 +398,7 @@ class LeaderWatch:
 
     def _start(self) -> None:
         """Read all candidates and watch for changes after that revision."""
-        found = self._core.call(range_, self._prefix, prefix=True)
+        found = self._core.run_operation(range_, self._prefix, prefix=True)
         watch = watch_after(self._core, found.revision, self._prefix, prefix=True)
         watch.open()
         earlier, self._watch = self._watch, watch

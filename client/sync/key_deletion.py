@@ -92,7 +92,7 @@ class KeyDeletion:
     def _revision_if_exists(self) -> int:
         """Return the store's revision if the key still exists, or 0 if it does not."""
         with variables_of(self._context):
-            found = self._core.internal().call(range_, self._own.key)
+            found = self._core.internal().run_operation(range_, self._own.key)
         exists = found.kvs and found[0].create_revision == self._own.create_revision
         return found.revision if exists else 0
 

@@ -15,7 +15,7 @@ from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
-from . import lazy_kv as lazy
+from . import lazy_kv
 from .bulk import Bulk
 from .conditional import ConditionalWrites
 
@@ -460,7 +460,7 @@ class KV(Bulk, ConditionalWrites):
         from_key: bool = False,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[lazy.WatchFilter | str] = (),
+        filters: Iterable[lazy_kv.WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -469,7 +469,7 @@ class KV(Bulk, ConditionalWrites):
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
         max_outage: Duration | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.Watch:
+    ) -> lazy_kv.Watch:
         """Watch a key or a range of keys for changes.
 
         Example::
@@ -538,7 +538,7 @@ class KV(Bulk, ConditionalWrites):
             max_outage=max_outage,
             timeout=timeout,
         )
-        return lazy.Watch(core, options)
+        return lazy_kv.Watch(core, options)
 
     def watch_prefix(
         self,
@@ -546,7 +546,7 @@ class KV(Bulk, ConditionalWrites):
         *,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[lazy.WatchFilter | str] = (),
+        filters: Iterable[lazy_kv.WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -555,7 +555,7 @@ class KV(Bulk, ConditionalWrites):
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
         max_outage: Duration | None = None,
         timeout: Duration | None = None,
-    ) -> lazy.Watch:
+    ) -> lazy_kv.Watch:
         """Watch all keys that start with a prefix, like :meth:`watch` with ``prefix=True``.
 
         Args:
@@ -598,7 +598,7 @@ class KV(Bulk, ConditionalWrites):
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
         timeout: Duration | None = None,
-    ) -> lazy.Lease:
+    ) -> lazy_kv.Lease:
         """Create a lease that is kept alive in the background.
 
         Entering the ``with`` block grants the lease. Leaving the block revokes the lease,
@@ -625,7 +625,7 @@ class KV(Bulk, ConditionalWrites):
         from ..streams.lease import lease
 
         core = self._core
-        return lazy.Lease(core, lease(core.caller, ttl, id=id, timeout=timeout))
+        return lazy_kv.Lease(core, lease(core.caller, ttl, id=id, timeout=timeout))
 
 
 __generated__ = True  # for runtime/reentrancy.py

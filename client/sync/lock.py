@@ -351,7 +351,7 @@ class Leadership(Claim):
 
 def read_holder(core: RecipeCore, prefix: bytes, timeout: Duration | None) -> KeyValue | None:
     """Read the key of a lock's holder or an election's leader, or None if there is none."""
-    found = core.call(
+    found = core.run_operation(
         range_,
         prefix,
         prefix=True,
@@ -366,10 +366,10 @@ def read_holder(core: RecipeCore, prefix: bytes, timeout: Duration | None) -> Ke
 def new_lock(
     core: RecipeCore,
     name: KeyLike,
+    value: KeyLike | None,
     ttl: Ttl | None,
     lease: Lease | None,
     timeout: Duration | None,
-    value: KeyLike | None,
     *,
     shared: bool = False,
     limit: int = 1,

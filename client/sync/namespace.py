@@ -374,7 +374,7 @@ class Namespace(KV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(self._core, name, ttl, lease, timeout, value, shared=shared)
+        return lazy.new_lock(self._core, name, value, ttl, lease, timeout, shared=shared)
 
     def semaphore(
         self,
@@ -403,7 +403,7 @@ class Namespace(KV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(self._core, name, ttl, lease, timeout, value, limit=limit)
+        return lazy.new_lock(self._core, name, value, ttl, lease, timeout, limit=limit)
 
     def barrier(self, name: KeyLike) -> lazy.Barrier:
         """Create a handle for a distributed barrier.

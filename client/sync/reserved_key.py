@@ -146,7 +146,7 @@ class ReservedKey:
             # Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete.
             # That is safe while the name is reserved for this claim.
             if self._has_name:
-                self._core.call(kv.delete, self.name, timeout=timeout, retry="safe")
+                self._core.run_operation(kv.delete, self.name, timeout=timeout, retry="safe")
 
     def _find(self, timeout: Duration | None) -> KeyValue | None:
         """Read the key after a request to create it got no response."""
@@ -159,7 +159,7 @@ class ReservedKey:
         return not self.is_gone and self._core.shared.claims.get(self._full_name, self) is self
 
     def _commit(self, txn: Txn, timeout: Duration | None = None) -> TxnResult:
-        return self._core.call(commit_until_known, txn, timeout)
+        return self._core.run_operation(commit_until_known, txn, timeout)
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -11,6 +11,7 @@ from typing import Any
 
 import griffe
 
+LAZY_MODULE = re.compile(r"\blazy\w*\.")
 ROLE = re.compile(r":(?:class|meth|func|data|mod|attr):`~?\.?([\w.]+)`")
 LITERAL_BLOCK = re.compile(r"::$", re.MULTILINE)
 PRIVATE = ":meta private:"
@@ -43,8 +44,8 @@ def name_types_as_public(function: griffe.Function) -> None:
     for each in (function, *(function.overloads or ())):
         for annotated, name in [(each, "returns"), *((p, "annotation") for p in each.parameters)]:
             text = str(getattr(annotated, name) or "")
-            if "lazy." in text:
-                setattr(annotated, name, text.replace("lazy.", ""))
+            if LAZY_MODULE.search(text):
+                setattr(annotated, name, LAZY_MODULE.sub("", text))
 
 
 def markdown(text: str, scope: griffe.Module | griffe.Class) -> str:

@@ -66,13 +66,13 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             raise_as_misuse(error)
         return self.runtime.run(flow)
 
-    def call(
+    def run_operation(
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
         **kwargs: P.kwargs,
     ) -> Coroutine[Any, Any, T]:
-        """Start an operation on the state that a recipe holds, and return its coroutine."""
+        """Start one step of a recipe, whose arguments are valid, and return its coroutine."""
         return self.run(operation(self.caller, *args, **kwargs))
 
     async def iterate(

@@ -30,7 +30,7 @@ async def revoke_after_close(core: AsyncRecipeCore, lease_id: int, seconds: floa
     closed = cast("AsyncCore", core)
     fresh = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
     try:
-        await fresh.call(revoke_until_known, lease_id, seconds)
+        await fresh.run_operation(revoke_until_known, lease_id, seconds)
     finally:
         await fresh.runtime.end()
 

@@ -90,7 +90,7 @@ class AsyncBarrier:
         core = self._core
 
         async def undo(seconds: float | None = None) -> None:
-            await core.call(commit_until_known, leave(self.name, revision), seconds)
+            await core.run_operation(commit_until_known, leave(self.name, revision), seconds)
             AsyncSweeper.of(core).note_release(self._full_name, revision)
 
         try:

@@ -311,7 +311,7 @@ class AsyncJobClaim:
         try:
             if candidates:
                 seconds = core.backlog.timeout_seconds
-                await core.call(commit_until_known, candidates[0], seconds)
+                await core.run_operation(commit_until_known, candidates[0], seconds)
         except BaseException as error:
             try:
                 core.backlog.add(partial(self._release_in_background, candidates))
@@ -372,11 +372,11 @@ class AsyncJobClaim:
     async def _end_on_close(self, seconds: float) -> None:
         """Release the job as the client closes."""
         if (txn := self._on_close) is not None:
-            await self._core.call(commit_until_known, txn, seconds)
+            await self._core.run_operation(commit_until_known, txn, seconds)
             self._set_on_close(None)
 
     async def _commit(self, txn: Txn) -> TxnResult:
-        return await self._core.call(commit_until_known, txn, None)
+        return await self._core.run_operation(commit_until_known, txn, None)
 
     def _report_unmoved(self, error: EtcdError) -> None:
         events.recipe_failing(self._description, f"cannot move a job: {error}")

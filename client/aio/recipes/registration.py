@@ -196,7 +196,7 @@ class AsyncRegistration:
         if self._is_address_final:
             return
         try:
-            found = await self._core.call(members.list_, serializable=True)
+            found = await self._core.run_operation(members.list_, serializable=True)
         except EtcdError as error:
             if is_outage(error):
                 raise

@@ -23,7 +23,7 @@ from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import cleanup, run_blocking, shielded, sleep
 from ..recipe_core import AsyncRecipeCore, uses_test_server
-from . import lazy_grpc as lazy
+from . import lazy_grpc
 from .live_view import AsyncChanges, AsyncLiveView
 
 START_SECONDS: Final = 1.0
@@ -118,11 +118,11 @@ class AsyncServices(AsyncLiveView[Instance]):
 
     def grpc_channel(
         self,
-        credentials: lazy.ChannelCredentials | None = None,
+        credentials: lazy_grpc.ChannelCredentials | None = None,
         options: Sequence[tuple[str, Any]] = (),
         *,
         authority: str | None = None,
-    ) -> lazy.AsyncServiceChannel:
+    ) -> lazy_grpc.AsyncServiceChannel:
         """Create a gRPC channel that balances calls round-robin across the live instances.
 
         Use the channel in ``async with``. While there are no instances, calls raise NoInstances.
@@ -137,7 +137,9 @@ class AsyncServices(AsyncLiveView[Instance]):
             A channel that works with any generated stub.
         """
         service = self._contents.service
-        return lazy.AsyncServiceChannel(self._subscribe, service, credentials, options, authority)
+        return lazy_grpc.AsyncServiceChannel(
+            self._subscribe, service, credentials, options, authority
+        )
 
     async def _subscribe(
         self, listener: Callable[[Iterable[Instance]], Awaitable[object]], seconds: float

@@ -229,7 +229,9 @@ class _UpdateWithTtl:
         if not self._lease_id:
             core = core_of(self._kv)
             left = core.caller.left(self._deadline)
-            self._lease_id = (await core.call(grant_until_known, self._ttl_seconds, left)).id
+            self._lease_id = (
+                await core.run_operation(grant_until_known, self._ttl_seconds, left)
+            ).id
         return self._lease_id
 
     async def _revoke(self) -> None:

@@ -85,15 +85,15 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             raise_as_misuse(error)
         return self.runtime.run(flow)
 
-    def call(
+    def run_operation(
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
         **kwargs: P.kwargs,
     ) -> T:
-        """Run an operation on the state that a recipe holds.
+        """Run one step of a recipe, whose arguments are valid.
 
-        That state may be half updated, so a re-entrant call is rejected, unlike in ``execute``.
+        The recipe's state may be half updated, so this rejects a re-entrant call.
         """
         return self.run(operation(self.caller, *args, **kwargs))
 

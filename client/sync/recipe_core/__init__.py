@@ -3,7 +3,9 @@
 
 A recipe gets the client's core as an :class:`RecipeCore`. The functions here, in leases.py and
 in watches.py create a key-value API, leases and watches on it. Those objects need the whole core,
-so this package converts between the two types. ``.importlinter`` closes every other way in.
+so this package converts between the two types. ``.importlinter`` rejects other imports of the core.
+
+An operation receives the whole caller, so it belongs in ``client/operations`` and not in a recipe.
 """
 
 from __future__ import annotations
@@ -51,18 +53,24 @@ class RecipeCore(Protocol):
 
     @property
     def caller(self) -> CallSettings: ...
-    def call(
+    def run_operation(
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> T: ...
+    ) -> T:
+        """Run one step of a recipe. The blocking client rejects a re-entrant call."""
+        ...
+
     def execute(
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> T: ...
+    ) -> T:
+        """Run an operation like a public method, which also works in a finalizer."""
+        ...
+
     def internal(self) -> Self: ...
     def unscoped(self, metadata: Metadata | None = None) -> Self: ...
 

@@ -31,7 +31,7 @@ def revoke_after_close(core: RecipeCore, lease_id: int, seconds: float) -> None:
     closed = cast("SyncCore", core)
     fresh = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
     try:
-        fresh.call(revoke_until_known, lease_id, seconds)
+        fresh.run_operation(revoke_until_known, lease_id, seconds)
     finally:
         fresh.runtime.end()
 

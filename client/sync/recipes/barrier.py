@@ -91,7 +91,7 @@ class Barrier:
         core = self._core
 
         def undo(seconds: float | None = None) -> None:
-            core.call(commit_until_known, leave(self.name, revision), seconds)
+            core.run_operation(commit_until_known, leave(self.name, revision), seconds)
             Sweeper.of(core).note_release(self._full_name, revision)
 
         try:

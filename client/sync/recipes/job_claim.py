@@ -312,7 +312,7 @@ class JobClaim:
         try:
             if candidates:
                 seconds = core.backlog.timeout_seconds
-                core.call(commit_until_known, candidates[0], seconds)
+                core.run_operation(commit_until_known, candidates[0], seconds)
         except BaseException as error:
             try:
                 core.backlog.add(partial(self._release_in_background, candidates))
@@ -371,11 +371,11 @@ class JobClaim:
     def _end_on_close(self, seconds: float) -> None:
         """Release the job as the client closes."""
         if (txn := self._on_close) is not None:
-            self._core.call(commit_until_known, txn, seconds)
+            self._core.run_operation(commit_until_known, txn, seconds)
             self._set_on_close(None)
 
     def _commit(self, txn: Txn) -> TxnResult:
-        return self._core.call(commit_until_known, txn, None)
+        return self._core.run_operation(commit_until_known, txn, None)
 
     def _report_unmoved(self, error: EtcdError) -> None:
         events.recipe_failing(self._description, f"cannot move a job: {error}")

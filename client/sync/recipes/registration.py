@@ -197,7 +197,7 @@ class Registration:
         if self._is_address_final:
             return
         try:
-            found = self._core.call(members.list_, serializable=True)
+            found = self._core.run_operation(members.list_, serializable=True)
         except EtcdError as error:
             if is_outage(error):
                 raise

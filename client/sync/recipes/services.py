@@ -24,7 +24,7 @@ from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.waiting import cleanup, run_blocking, shielded, sleep
 from ..recipe_core import RecipeCore, uses_test_server
-from . import lazy_grpc as lazy
+from . import lazy_grpc
 from .live_view import Changes, LiveView
 
 START_SECONDS: Final = 1.0
@@ -119,11 +119,11 @@ class Services(LiveView[Instance]):
 
     def grpc_channel(
         self,
-        credentials: lazy.ChannelCredentials | None = None,
+        credentials: lazy_grpc.ChannelCredentials | None = None,
         options: Sequence[tuple[str, Any]] = (),
         *,
         authority: str | None = None,
-    ) -> lazy.ServiceChannel:
+    ) -> lazy_grpc.ServiceChannel:
         """Create a gRPC channel that balances calls round-robin across the live instances.
 
         Use the channel in ``with``. While there are no instances, calls raise NoInstances.
@@ -138,7 +138,7 @@ class Services(LiveView[Instance]):
             A channel that works with any generated stub.
         """
         service = self._contents.service
-        return lazy.ServiceChannel(self._subscribe, service, credentials, options, authority)
+        return lazy_grpc.ServiceChannel(self._subscribe, service, credentials, options, authority)
 
     def _subscribe(
         self, listener: Callable[[Iterable[Instance]], object], seconds: float

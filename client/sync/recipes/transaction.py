@@ -230,7 +230,7 @@ class _UpdateWithTtl:
         if not self._lease_id:
             core = core_of(self._kv)
             left = core.caller.left(self._deadline)
-            self._lease_id = (core.call(grant_until_known, self._ttl_seconds, left)).id
+            self._lease_id = (core.run_operation(grant_until_known, self._ttl_seconds, left)).id
         return self._lease_id
 
     def _revoke(self) -> None:
