@@ -27,12 +27,12 @@ def detections() -> dict[str, Detection]:
 
 
 def find_seed(name: str, seeds: int) -> Detection | None:
-    """Return the first of `seeds` seeds that detects a mutant."""
-    with mutated(name):
-        for seed in range(seeds):
+    """Return the first of `seeds` seeds that fails with a mutant, and passes without it."""
+    for seed in range(seeds):
+        with mutated(name):
             outcome = run(seed)
-            if outcome.failed:
-                return Detection(seed, outcome.rule)
+        if outcome.failed and not run(seed).failed:
+            return Detection(seed, outcome.rule)
     return None
 
 
