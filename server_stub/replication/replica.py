@@ -6,8 +6,7 @@ A driver (:mod:`.consensus`) repeats these steps in order:
 2. Persist what ``raft.ready`` returns, and call ``raft.saved``.
 3. Call :meth:`Replica.apply`, or :meth:`Replica.apply_slice` to let other work run in between.
 
-All decisions are made here or in Raft, so the simulator runs the same logic with its own disks,
-network and clock.
+All decisions are made here or in Raft, so they can be tested without a disk, a network or a clock.
 """
 
 from __future__ import annotations

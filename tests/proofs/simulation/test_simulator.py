@@ -11,16 +11,19 @@ from random import Random
 import pytest
 
 from etcd_pinwheel.protos import raftpb
-from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.raft.messages import Message
+from etcd_pinwheel.server_stub.storage.position import position_of
 from etcd_pinwheel.server_stub.storage.wal import Wal, WalFailed
 from tests.support.paths import ROOT
+from tests.support.raft_simulator.booting import simulated_server
 from tests.support.raft_simulator.clock import Clock
-from tests.support.raft_simulator.disk import CrashingBackend, Disk
+from tests.support.raft_simulator.disk import Disk
 from tests.support.raft_simulator.nemesis import Nemesis
 from tests.support.raft_simulator.network import Network
-from tests.support.raft_simulator.profile import CHANGES, FAULTS
+from tests.support.raft_simulator.probes import STEPS
+from tests.support.raft_simulator.profile import CHANGES, FAULTS, Profile
 from tests.support.raft_simulator.run import run
+from tests.support.raft_simulator.world import RaftCluster
 
 SEED = 7
 
@@ -93,21 +96,64 @@ def test_a_power_cut_loses_unsynced_data(tmp_path: Path) -> None:
     assert survivals == {1, 2}
 
 
-def test_a_backend_loses_only_uncommitted_writes() -> None:
-    backend = CrashingBackend()
-    backend.put(Bucket.META, b"kept", b"1")
-    backend.put(Bucket.META, b"gone", b"1")
-    backend.commit()
-    backend.put(Bucket.META, b"kept", b"2")
-    backend.delete(Bucket.META, b"gone")
-    backend.put(Bucket.META, b"new", b"1")
-    copy = backend.copy()
-    backend.lose_uncommitted()
-    assert backend.range(Bucket.META, b"") == [(b"gone", b"1"), (b"kept", b"1")]
-    assert copy.range(Bucket.META, b"") == [(b"kept", b"2"), (b"new", b"1")]
-    backend.become(copy)
-    backend.lose_uncommitted()
-    assert backend.range(Bucket.META, b"") == [(b"kept", b"2"), (b"new", b"1")]
+@pytest.fixture
+def world(tmp_path: Path):
+    """A cluster of three with a leader, and no clients or faults."""
+    profile = Profile(snapshot_every=5, catch_up_entries=0, backend_commit_seconds=1.0)
+    world = RaftCluster(Random(SEED), profile, tmp_path)
+    with simulated_server(profile):
+        for each in world.initial_members:
+            world.add(each).start()
+        world.clock.run_until(3.0)
+        yield world
+        for member in world.members.values():
+            member.discard()
+        world.clock.end_tasks()
+
+
+def follower_of(world):
+    return next(each for each in world.members.values() if not each.is_leader)
+
+
+def propose_entries(world, count):
+    leader = world.leader()
+    for _ in range(count):
+        leader.enter(leader.raft.propose, b"")
+    leader.enter(leader.server.consensus.wake)
+    world.clock.run_until(world.clock.now + 0.03)
+
+
+def test_a_crash_loses_the_uncommitted_writes_of_the_backend(world) -> None:
+    member = follower_of(world)
+    committed = member.applier.index
+    propose_entries(world, 1)
+    assert member.applier.index == committed + 1
+    member.crash("killed")
+    assert position_of(member.server.data_dir.store_path).index == committed
+
+
+def test_a_skewed_clock_changes_the_rate_of_the_real_ticks(world) -> None:
+    fast, normal = follower_of(world), world.leader()
+    fast.skew(2.0)
+    before = fast.raft.ticks, normal.raft.ticks
+    world.clock.run_until(world.clock.now + 2.0)
+    assert fast.raft.ticks - before[0] == pytest.approx(40, abs=2)
+    assert normal.raft.ticks - before[1] == pytest.approx(20, abs=1)
+
+
+@pytest.mark.parametrize("step", STEPS)
+def test_a_member_recovers_from_a_crash_at_each_step(world, step) -> None:
+    member = world.leader() if step == "between messages" else follower_of(world)
+    if "install" in step:
+        world.network.cut(({member.id}, set(world.members)))
+        for _ in range(3):
+            propose_entries(world, 6)
+        world.network.heal()
+    member.crash_step = step
+    propose_entries(world, 6)
+    world.clock.run_until(world.clock.now + 5.0)
+    assert member.incarnation == 2
+    assert member.applier.index == world.leader().applier.index
 
 
 def test_links_are_partitioned_one_way_or_both_and_proposals_are_not_duplicated() -> None:

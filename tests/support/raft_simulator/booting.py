@@ -1,4 +1,4 @@
-"""Startup of a simulated member from its disk, following the server's boot sequence.
+"""Startup of a simulated member, with the server's own recovery code and wiring.
 
 These crash recovery cases are easy to break in the WAL and the startup code:
 
@@ -16,57 +16,143 @@ These crash recovery cases are easy to break in the WAL and the startup code:
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
 from typing import TYPE_CHECKING
+from unittest.mock import patch
 
-from etcd_pinwheel.protos import raftpb
-from etcd_pinwheel.server_stub.apply.applier import CONSISTENT_INDEX_KEY, Applier
-from etcd_pinwheel.server_stub.apply.leases import recover_leases
-from etcd_pinwheel.server_stub.apply.membership import Membership
-from etcd_pinwheel.server_stub.apply.quota import Quota
+from etcd_pinwheel.server_stub.apply import leases
 from etcd_pinwheel.server_stub.cluster.membership import Cluster, ClusterMember
-from etcd_pinwheel.server_stub.lease.lessor import Lessor
+from etcd_pinwheel.server_stub.config import Settings
+from etcd_pinwheel.server_stub.member import boot
+from etcd_pinwheel.server_stub.member import member as wiring
+from etcd_pinwheel.server_stub.member.compactor import Compactor
 from etcd_pinwheel.server_stub.member.joining import (
+    FirstStart,
     JoinRefused,
     reject_second_bootstrap,
     take_identity,
 )
-from etcd_pinwheel.server_stub.mvcc.backend import Bucket
-from etcd_pinwheel.server_stub.mvcc.compaction import Compaction
-from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
+from etcd_pinwheel.server_stub.member.publishing import publish
+from etcd_pinwheel.server_stub.mvcc import index
 from etcd_pinwheel.server_stub.raft.config import Config
-from etcd_pinwheel.server_stub.raft.core import Raft
-from etcd_pinwheel.server_stub.raft.log import Log
-from etcd_pinwheel.server_stub.replication.replica import Replica
-from etcd_pinwheel.server_stub.storage.wal import Wal, WalContents, read_whole_wal
+from etcd_pinwheel.server_stub.replication import consensus
+from etcd_pinwheel.server_stub.services import reads
+from etcd_pinwheel.server_stub.storage.data_dir import DataDir
+from etcd_pinwheel.server_stub.tls import PeerTls
 
-from .disk import Disk
+from .peers import VirtualPeers
+from .probes import ProbedReplica, ProbedWal
+from .profile import Profile
 
 if TYPE_CHECKING:
+    from .member import Member
     from .world import RaftCluster
 
 CLUSTER_ID = 0xC1
-LEASE_TTL_SECONDS = 1
-MAX_LEARNERS = 2
 
 
 class StartRefused(Exception):
     """The member must not start. The message gives the reason."""
 
 
-@dataclass(slots=True)
-class Parts:
-    """The components of a running member."""
+class _Settings(Settings):
+    request_timeout_seconds = 1.5
+    """Short enough for requests to time out within a run."""
 
-    wal: Wal
-    contents: WalContents
-    raft: Raft
-    replica: Replica
-    applier: Applier
-    store: WatchableStore
-    lessor: Lessor
-    membership: Membership
-    compactions: list[Compaction]
+
+@contextmanager
+def simulated_server(profile: Profile) -> Iterator[None]:
+    """Make the server create the probes and the virtual transport, and set its fixed limits."""
+    config = partial(
+        Config,
+        max_message_bytes=profile.max_message_bytes,
+        max_inflight_messages=profile.max_inflight_messages,
+    )
+    with ExitStack() as stack:
+        for module, name, value in (
+            (boot, "Wal", ProbedWal),
+            (boot, "Replica", ProbedReplica),
+            (wiring, "Peers", VirtualPeers),
+            (boot, "Config", config),
+            (reads, "ReadQueue", partial(reads.ReadQueue, retry_seconds=0.15)),
+            (consensus, "_CLOCK_RESOLUTION", 1e-9),  # it depends on the machine
+            (index, "KEYS_PER_SLICE", 1),  # an entry with several keys takes several slices
+            (leases, "KEYS_PER_SLICE", 1),
+        ):
+            stack.enter_context(patch.object(module, name, value))
+        yield
+
+
+def start_server(member: Member) -> wiring.Member:
+    """Recover a member from its disk and start it, or raise :class:`StartRefused`."""
+    world, settings = member.world, _settings_of(member)
+    compactor = Compactor(settings.compaction_sleep_interval_seconds)
+    with ExitStack() as cleanup:
+        data_dir = DataDir.open(settings.data_dir)
+        cleanup.callback(data_dir.close)
+        booted = boot.boot(
+            settings,
+            data_dir,
+            None if data_dir.has_wal else _first_start(world, member.id),
+            clock=member.process.monotonic,
+            random=world.random.randrange,
+            on_compaction=compactor.add,
+        )
+        cleanup.pop_all()
+    server = wiring.Member(settings, data_dir, booted, compactor, PeerTls())
+    server.backend.start()
+    server.peers.start(server.peer_messages)
+    server.consensus.start(server.raft_events)
+    for task in (
+        server.proposals.run_expiry(),
+        server.lease_expiry.run(),
+        server.watcher_sync.sync(),
+        server.snapshots.run(),
+        compactor.run(server.backend),
+        publish(server.id, settings, server.proposals),
+    ):
+        server.background.start(task)
+    return server
+
+
+def _settings_of(member: Member) -> Settings:
+    profile = member.world.profile
+    tick_ms = round(profile.tick_seconds * 1000)
+    return _Settings(
+        name=member.name,
+        data_dir=member.disk.path,
+        advertise_client_urls=(f"http://{member.name}:2379",),
+        heartbeat_interval_ms=tick_ms,
+        election_timeout_ms=profile.election_ticks * tick_ms,
+        pre_vote=profile.pre_vote,
+        snapshot_count=profile.snapshot_every,
+        snapshot_catchup_entries=profile.catch_up_entries,
+        backend_batch_interval_seconds=profile.backend_commit_seconds,
+        max_wals=2,
+        max_learners=2,
+    )
+
+
+def _first_start(world: RaftCluster, member_id: int) -> FirstStart:
+    """Return the identity of a member with an empty disk, unless its peers say it is not new."""
+    infos, cluster = world.cluster_infos(member_id), initial_cluster(world.initial_members)
+    is_bootstrapping = member_id in world.initial_members
+    try:
+        if is_bootstrapping:
+            for info in infos:
+                reject_second_bootstrap(cluster, member_of(member_id), info)
+        else:
+            if not infos:
+                raise StartRefused("no member can be asked about the cluster")
+            newest = max(infos, key=lambda info: max(each.id for each in info.members))
+            urls = {url: url for info in infos for each in info.members for url in each.peer_urls}
+            cluster = Cluster(CLUSTER_ID, newest.members)
+            take_identity(cluster, member_of(member_id), infos, urls)
+    except JoinRefused as refused:
+        raise StartRefused(str(refused)) from refused
+    return FirstStart(member_id, cluster, is_bootstrapping)
 
 
 def member_of(member_id: int, *, is_learner: bool = False) -> ClusterMember:
@@ -74,121 +160,6 @@ def member_of(member_id: int, *, is_learner: bool = False) -> ClusterMember:
     return ClusterMember(member_id, (f"http://m{member_id}:2380",), is_learner=is_learner)
 
 
-def boot(world: RaftCluster, member_id: int, disk: Disk) -> Parts:
-    """Start from a disk, which is formatted first if the member is new.
-
-    Raises :class:`StartRefused`, or the WAL's error for damage that no crash can cause.
-    """
-    directory = disk.path / "wal"
-    bootstrapping = initial_cluster(world.initial_members)
-    if not directory.exists():
-        _check_first_start(world, member_id, bootstrapping)
-        disk.path.mkdir(exist_ok=True)
-        metadata = bootstrapping.metadata(member_id)
-        options = {"segment_bytes": world.profile.segment_bytes, "segment_type": disk.segment_type}
-        Wal.create(directory, metadata, **options).close()  # type: ignore[arg-type]
-    wal, contents, start = _open_log(world, disk)
-    if not contents.entries and start == (0, 0) and member_id in world.initial_members:
-        contents.entries = bootstrapping.bootstrap_entries()
-        contents.hard_state = raftpb.HardState(term=1, commit=len(contents.entries))
-        world.rules.durable[member_id].may_save(contents.entries)
-        wal.save(contents.hard_state, contents.entries)
-    return _assemble(world, member_id, disk, wal, contents, start)
-
-
-def _check_first_start(world: RaftCluster, member_id: int, bootstrapping: Cluster) -> None:
-    """Raise :class:`StartRefused` if the peers say that a member with an empty disk is not new."""
-    infos = world.cluster_infos(member_id)
-    try:
-        if member_id in world.initial_members:
-            for info in infos:
-                reject_second_bootstrap(bootstrapping, member_of(member_id), info)
-        else:
-            if not infos:
-                raise StartRefused("no member can be asked about the cluster")
-            newest = max(infos, key=lambda info: max(each.id for each in info.members))
-            urls = {url: url for info in infos for each in info.members for url in each.peer_urls}
-            there = Cluster(CLUSTER_ID, newest.members)
-            take_identity(there, member_of(member_id), infos, urls)
-    except JoinRefused as refused:
-        raise StartRefused(str(refused)) from refused
-
-
 def initial_cluster(initial_members: tuple[int, ...]) -> Cluster:
     """Return the initial cluster."""
     return Cluster(CLUSTER_ID, tuple(member_of(each) for each in initial_members))
-
-
-def _open_log(world: RaftCluster, disk: Disk) -> tuple[Wal, WalContents, tuple[int, int]]:
-    directory = disk.path / "wal"
-    found = read_whole_wal(directory)
-    _finish_install(disk, found[0].committed_snapshots())
-    stored = disk.backend.get(Bucket.META, CONSISTENT_INDEX_KEY) or b""
-    in_store = int.from_bytes(stored, "big")
-    covered = [each for each in found[0].committed_snapshots() if each[0] <= in_store]
-    start = max(covered, default=(0, 0))
-    wal, contents = Wal.open(
-        directory,
-        start,
-        found=found,
-        segment_bytes=world.profile.segment_bytes,
-        segment_type=disk.segment_type,
-    )
-    return wal, contents, start
-
-
-def _finish_install(disk: Disk, snapshots: list[tuple[int, int]]) -> None:
-    """Finish installing a received snapshot, if a crash interrupted the installation."""
-    stored = disk.backend.get(Bucket.META, CONSISTENT_INDEX_KEY) or b""
-    for index, term in reversed(snapshots):
-        state = disk.arrived.get((index, term))
-        if index > int.from_bytes(stored, "big") and state is not None:
-            disk.backend.become(state)
-            break
-    disk.arrived.clear()
-
-
-def _assemble(
-    world: RaftCluster,
-    member_id: int,
-    disk: Disk,
-    wal: Wal,
-    contents: WalContents,
-    start: tuple[int, int],
-) -> Parts:
-    backend, profile = disk.backend, world.profile
-    lessor = Lessor(LEASE_TTL_SECONDS, retry_seconds=1.0)
-    recover_leases(backend, lessor)
-    store = WatchableStore(backend, lessor)
-    compactions: list[Compaction] = []
-    if store.unfinished_compaction is not None:
-        compactions.append(store.unfinished_compaction)
-    membership = Membership(backend, CLUSTER_ID, MAX_LEARNERS)
-    quota = Quota(backend, 1 << 40)
-    applier = Applier(backend, store, lessor, membership, quota, compactions.append)
-    log = Log(contents.entries, compacted=start, stored=contents.large)
-    log.committed = log.applying = log.applied = max(applier.index, start[0])
-    config = Config(
-        id=member_id,
-        election_ticks=profile.election_ticks,
-        pre_vote=profile.pre_vote,
-        max_message_bytes=profile.max_message_bytes,
-        max_inflight_messages=profile.max_inflight_messages,
-    )
-    replicas: list[Replica] = []
-    raft = Raft(
-        config,
-        log,
-        contents.hard_state,
-        applier.conf_state or raftpb.ConfState(),
-        world.random.randrange,
-        lambda: replicas[0].snapshot(),
-    )
-    replica = Replica(
-        raft,
-        applier,
-        snapshot_every=profile.snapshot_every,
-        catch_up_entries=profile.catch_up_entries,
-    )
-    replicas.append(replica)
-    return Parts(wal, contents, raft, replica, applier, store, lessor, membership, compactions)

@@ -83,7 +83,7 @@ class Configs:
 
     def _check_listed(self, member: Member, mine: Configuration) -> None:
         """Check that the member list matches the Raft configuration."""
-        listed = member.parts.membership.cluster.members
+        listed = member.applier.membership.cluster.members
         voters = {each.id for each in listed if not each.is_learner}
         learners = {each.id for each in listed if each.is_learner}
         require(

@@ -1,4 +1,4 @@
-"""Virtual disks that can lose data: the write-ahead log's files, and the backend.
+"""Virtual disks that can lose the write-ahead log's unsynced data.
 
 The log is the real one, on real files (in memory if possible). Only the time at which its bytes are
 durable is virtual. A power cut loses sectors that were never synced: all, the last ones, or any.
@@ -12,10 +12,7 @@ from pathlib import Path
 from random import Random
 from typing import ClassVar, Self
 
-from etcd_pinwheel.server_stub.mvcc.backend import Bucket
-from etcd_pinwheel.server_stub.mvcc.sorted_map import SortedMap
 from etcd_pinwheel.server_stub.storage.segment import SEGMENT_BYTES, Segment
-from tests.support.server_stub.memory_backend import MemoryBackend
 
 SECTOR_BYTES = 512
 
@@ -27,9 +24,6 @@ class Disk:
         self.path = directory
         self.fails = False
         """Whether every sync fails from now on. The written data may be durable anyway."""
-        self.backend = CrashingBackend()
-        self.arrived: dict[tuple[int, int], CrashingBackend] = {}
-        """Received snapshots by index and term, which are on disk but not installed."""
         self.synced: dict[Path, int] = {}
         """Size of each file that must survive a power cut."""
         self.written: dict[Path, int] = {}
@@ -41,12 +35,10 @@ class Disk:
 
     def kill(self) -> None:
         """Kill only the process: written data is kept, whether synced or not."""
-        self.backend.lose_uncommitted()
         self.fails = False
 
     def cut_power(self, random: Random) -> str:
         """Lose all or some of the unsynced data; return which part was kept."""
-        self.backend.lose_uncommitted()
         self.fails = False
         left = "all"
         for path in sorted(self.written):
@@ -113,62 +105,3 @@ class VirtualSegment(Segment):
         disk, old = self.disk, self.path
         disk.synced[path], disk.written[path] = disk.synced.pop(old), disk.written.pop(old)
         self.path = path
-
-
-class CrashingBackend(MemoryBackend):
-    """A backend in memory that can lose all writes since the last commit."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self._before: list[tuple[Bucket, bytes, bytes | None]] = []
-        self.is_held = False
-
-    def put(self, bucket: Bucket, key: bytes, value: bytes) -> None:
-        self._before.append((bucket, key, self.get(bucket, key)))
-        self._trees[bucket][key] = value
-
-    def delete(self, bucket: Bucket, key: bytes) -> None:
-        old = self.get(bucket, key)
-        if old is not None:
-            self._before.append((bucket, key, old))
-            del self._trees[bucket][key]
-
-    def hold(self) -> None:
-        self.is_held = True
-
-    def release(self) -> None:
-        self.is_held = False
-
-    def commit(self) -> None:
-        assert not self.is_held, "a partly applied entry is committed"
-        self._before.clear()
-
-    def lose_uncommitted(self) -> None:
-        """Return to the state of the last commit."""
-        self.is_held = False
-        for bucket, key, value in reversed(self._before):
-            if value is None:
-                del self._trees[bucket][key]
-            else:
-                self._trees[bucket][key] = value
-        self._before.clear()
-
-    def become(self, other: CrashingBackend) -> None:
-        """Replace the contents by those of another backend, durably."""
-        self._before.clear()
-        self._trees = {bucket: copied(tree) for bucket, tree in other._trees.items()}
-
-    def copy(self) -> CrashingBackend:
-        """Return a copy whose contents are all durable."""
-        assert not self.is_held, "a partly applied entry is copied"
-        backend = CrashingBackend()
-        backend.become(self)
-        return backend
-
-
-def copied(tree: SortedMap[bytes]) -> SortedMap[bytes]:
-    """Return an independent copy of a mapping."""
-    copy: SortedMap[bytes] = SortedMap()
-    for key, value in tree.items():
-        copy[key] = value
-    return copy

@@ -36,6 +36,7 @@ def finish(world: RaftCluster) -> None:
     _settle(world, 10 * profile.tick_seconds)
     _compare_stores(world)
     _compare_watches(world)
+    clock.raise_unseen_error()
 
 
 def _settle(world: RaftCluster, seconds: float) -> None:
@@ -94,7 +95,8 @@ def _turn_access_off(world: RaftCluster) -> None:
     assert leader is not None
     request = MEMBER.signed(InternalRaftRequest(auth_disable={}))
     request.header.ID = world.new_request_id()
-    leader.propose(request.SerializeToString())
+    leader.enter(leader.raft.propose, request.SerializeToString())
+    leader.enter(leader.server.consensus.wake)
     _settle(world, 10 * world.profile.tick_seconds)
 
 
@@ -138,7 +140,7 @@ def _compare_stores(world: RaftCluster) -> None:
     ledger, model = world.ledger, world.ledger.model
     for member in _current_members(world):
         world.rules.check_inside(member)
-        store = member.parts.store
+        store = member.server.store
         require(
             store.revision == model.revision,
             "equal stores",
@@ -154,9 +156,9 @@ def _compare_stores(world: RaftCluster) -> None:
         digest = store.hash_by_revision(store.revision)
         ledger.note_hash(store.compacted_revision, store.revision, digest.hash, member.name)
         store._check()
-        member.parts.lessor._check()
+        member.server.lessor._check()
         _compare_access(world, member)
-        leases = {lease.id for lease in member.parts.lessor.leases()}
+        leases = {lease.id for lease in member.server.lessor.leases()}
         require(leases == set(model.leases), "equal leases", f"{member.name} has {leases}")
     require(
         ledger.last_applied >= ledger.acknowledged_index,
@@ -167,7 +169,7 @@ def _compare_stores(world: RaftCluster) -> None:
 
 def _compare_access(world: RaftCluster, member: Member) -> None:
     """Check the users and roles of a member."""
-    found, expected = member.parts.applier.auth, world.ledger.model.access.now
+    found, expected = member.server.applier.auth, world.ledger.model.access.now
     users = {name: frozenset(found.user(name).roles) for name in found.user_names}
     roles = {
         name: frozenset((p.key, p.range_end) for p in found.role(name).keyPermission)
@@ -190,7 +192,7 @@ def _compare_watches(world: RaftCluster) -> None:
         for _ in range(5):  # time to start, get the compaction error and restart
             watcher.look()
             for member in current_members:
-                while member.parts.store.sync_watchers():
+                while member.server.store.sync_watchers():
                     pass
             missed = world.ledger.model.next_change(watcher.key, watcher.seen)
         require(

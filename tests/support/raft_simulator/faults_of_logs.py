@@ -203,7 +203,7 @@ def opened_log_not_synced(patch: Patch) -> None:
 
 def _without_sync(opening: Any) -> Any:
     def open_log(cls: type[Wal], *arguments: Any, **options: Any) -> Any:
-        wal, contents = opening.__func__(cls, *arguments, fsync=False, **options)
+        wal, contents = opening.__func__(cls, *arguments, **options | {"fsync": False})
         wal._fsync = True
         return wal, contents
 

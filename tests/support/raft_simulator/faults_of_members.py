@@ -5,11 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from etcd_pinwheel.protos import raftpb
-from etcd_pinwheel.protos.errors import Refused
 from etcd_pinwheel.server_stub.apply.applied_entry import AppliedEntry
 from etcd_pinwheel.server_stub.auth.authorizer import Authorizer
 from etcd_pinwheel.server_stub.auth.tokens import SimpleTokens
-from etcd_pinwheel.server_stub.auth.user import ANONYMOUS
 from etcd_pinwheel.server_stub.lease.lessor import Lease, Lessor
 from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
 from etcd_pinwheel.server_stub.mvcc.store import Store
@@ -115,19 +113,15 @@ def permission_checked_before_and_not_at_apply(patch: Patch) -> None:
     """A write is authorized when it is proposed, but not when it is applied."""
     check, write = Authorizer.check_entry, Service.write
 
-    def checked_first(service: Service, operation: Operation) -> None:
-        request, rights = operation.request, service.member.parts.applier.authorizer
-        user = service._identify(operation) or ANONYMOUS
+    async def checked_first(service: Service, operation: Operation) -> None:
+        request, rights = operation.request, service.member.applier.authorizer
+        user = await service.identify(operation)
         name = next(field.name for field, _ in request.ListFields() if field.name != "header")
-        try:
-            run_to_end(check(rights, name, user.signed(request), getattr(request, name)))
-        except Refused:
-            operation.fails("refused")
-        else:
-            write(service, operation)
+        run_to_end(check(rights, name, user.signed(request), getattr(request, name)))
+        await write(service, operation)
 
     patch(Service, "write", checked_first)
-    patch(Authorizer, "check_entry", lambda *_: ())
+    patch(Authorizer, "check_entry", lambda *_: iter(()))
 
 
 def token_outlives_its_user(patch: Patch) -> None:

@@ -11,9 +11,9 @@ from etcd_pinwheel.server_stub.cluster.membership import adding, promoting, remo
 from etcd_pinwheel.server_stub.raft.node import ProposalDropped
 
 from .booting import member_of
-from .disk import CrashingBackend
-from .member import STEPS, Member
+from .member import Member
 from .network import MessageFaults
+from .probes import STEPS
 from .violation import require
 
 if TYPE_CHECKING:
@@ -75,6 +75,14 @@ class Nemesis:
         member.crash_step = self.world.random.choice(STEPS)
         return self._note(f"{member.name} will crash {member.crash_step}")
 
+    def snapshot_arrives(self, member: Member) -> None:
+        """Plan a crash in some installations, which :meth:`crash_at_step` alone rarely hits."""
+        world = self.world
+        is_allowed = world.has_faults and "crash_at_step" in world.profile.faults
+        if is_allowed and member.crash_step is None and world.random.random() < 0.3:
+            member.crash_step = world.random.choice([each for each in STEPS if "install" in each])
+            self._note(f"{member.name} will crash {member.crash_step}")
+
     def power_cut_for_all(self) -> object:
         for member in self._up():
             member.crash("power cut for all")
@@ -89,7 +97,7 @@ class Nemesis:
         incarnation = member.incarnation
 
         def resume() -> None:
-            if member.is_up and member.is_paused and member.incarnation == incarnation:
+            if member.is_up and member.is_suspended and member.incarnation == incarnation:
                 self._note(f"{member.name} resumes")
                 member.resume()
 
@@ -140,7 +148,6 @@ class Nemesis:
         world.wiped.add(member.id)
         self._note(f"{member.name}'s disk is empty")
         shutil.rmtree(member.disk.path)
-        member.disk.backend = CrashingBackend()
         member.start()
         require(
             not member.is_up,
@@ -240,12 +247,12 @@ class Nemesis:
             return False
         target = self.world.random.choice(sorted(leader.raft.progress))
         self._note(f"{leader.name} is to transfer to m{target}")
-        leader.enter(leader.incarnation, self._transfer, (leader, target))
+        leader.enter(self._transfer, leader, target)
         return None
 
     def _transfer(self, leader: Member, target: int) -> None:
         leader.raft.transfer_leader(target)
-        leader.pump()
+        leader.server.consensus.wake()
 
     def campaign(self) -> object:
         up = self._up()
@@ -253,12 +260,12 @@ class Nemesis:
             return False
         member = self.world.random.choice(up)
         self._note(f"{member.name} is to campaign")
-        member.enter(member.incarnation, self._campaign, (member,))
+        member.enter(self._campaign, member)
         return None
 
     def _campaign(self, member: Member) -> None:
         member.raft.campaign()
-        member.pump()
+        member.server.consensus.wake()
 
     # The membership
 
@@ -320,7 +327,7 @@ class Nemesis:
         kind = raftpb.ConfChangeType.Name(change.type)[10:]
         self._note(f"{leader.name} is asked for {kind} m{change.node_id}")
         taken: list[bool] = []
-        leader.enter(leader.incarnation, self._propose_at, (leader, change, taken))
+        leader.enter(self._propose_at, leader, change, taken)
         return bool(taken)
 
     def _propose_at(self, leader: Member, change: raftpb.ConfChange, taken: list[bool]) -> None:
@@ -329,4 +336,4 @@ class Nemesis:
         except ProposalDropped:
             return
         taken.append(True)
-        leader.pump()
+        leader.server.consensus.wake()

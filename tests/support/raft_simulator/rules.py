@@ -64,21 +64,20 @@ class Rules:
 
     def started(self, member: Member) -> None:
         """Check that a started member has everything that it had promised."""
-        parts, durable = member.parts, self.durable[member.id]
-        log = parts.raft.log
+        raft, log, durable = member.raft, member.raft.log, self.durable[member.id]
         start = log.first_index - 1
-        durable.compare(parts.contents, (start, log.term(start) or 0), member.name)
+        durable.compare(member.recovered, (start, log.term(start) or 0), member.name)
         self._seen[member.id] = Seen(
-            term=parts.raft.term, commit=parts.raft.commit_index, applied=parts.applier.index
+            term=raft.term, commit=raft.commit_index, applied=member.applier.index
         )
-        for entry in log.slice(log.first_index, parts.raft.commit_index + 1):
-            self.ledger.commit(entry, parts.raft.term, member.name)
-        self.configs.check(member, parts.applier.index)
+        for entry in log.slice(log.first_index, raft.commit_index + 1):
+            self.ledger.commit(entry, raft.term, member.name)
+        self.configs.check(member, member.applier.index)
         changes = self._unapplied_changes(member)
         require(
-            len(changes) < 2 or parts.raft.commit_index >= changes[-2],
+            len(changes) < 2 or raft.commit_index >= changes[-2],
             "a second change implies that the first is committed",
-            f"{member.name} starts with changes {changes}, commit {parts.raft.commit_index}",
+            f"{member.name} starts with changes {changes}, commit {raft.commit_index}",
         )
 
     # After every step
@@ -297,31 +296,45 @@ class Rules:
 
     # Changes of a member's disk and state
 
+    def saves(
+        self, member: Member, state: raftpb.HardState | None, entries: Iterable[raftpb.Entry]
+    ) -> None:
+        """Check a save that begins. A power cut may keep any part of it."""
+        durable = self.durable[member.id]
+        durable.may_save(entries)
+        if state is not None:
+            require(
+                state.commit <= durable.last,
+                "entries are saved before their commit index",
+                f"{member.name} saves commit {state.commit}; saved: entry {durable.last}",
+            )
+
     def saved(
         self, member: Member, state: raftpb.HardState | None, entries: Iterable[raftpb.Entry]
     ) -> None:
         """Record a successful save."""
         self.durable[member.id].save(state, entries, member.name)
 
-    def installed(self, member: Member, state: raftpb.HardState, snapshot: raftpb.Snapshot) -> None:
+    def installed(
+        self, member: Member, state: raftpb.HardState | None, index: int, term: int
+    ) -> None:
         """Record that a snapshot has replaced the log; its state is installed next."""
-        metadata, durable = snapshot.metadata, self.durable[member.id]
+        durable = self.durable[member.id]
         self.installs += 1
-        self._check_snapshot(member, snapshot)
-        durable.install(metadata.index, metadata.term)
+        self._check_snapshot(member, index, term)
+        durable.install(index, term)
         durable.save(state, (), member.name)
 
-    def marked(self, member: Member, snapshot: raftpb.Snapshot) -> None:
+    def marked(self, member: Member, index: int, term: int) -> None:
         """Check a snapshot that this member has recorded."""
-        self._check_snapshot(member, snapshot)
+        self._check_snapshot(member, index, term)
 
-    def _check_snapshot(self, member: Member, snapshot: raftpb.Snapshot) -> None:
-        metadata = snapshot.metadata
-        known = self.ledger.committed_entries.get(metadata.index)
+    def _check_snapshot(self, member: Member, index: int, term: int) -> None:
+        known = self.ledger.committed_entries.get(index)
         require(
-            known is not None and known.term == metadata.term,
+            known is not None and known.term == term,
             "snapshots contain only committed entries",
-            f"{member.name} has one of entry {metadata.index}, term {metadata.term}; {known}",
+            f"{member.name} has one of entry {index}, term {term}; {known}",
         )
 
     def applied(self, member: Member, applied: AppliedEntry) -> None:
@@ -342,16 +355,14 @@ class Rules:
             "only committed entries are applied",
             f"{index}",
         )
-        revision = member.parts.store.revision
+        revision = member.applier._store.revision  # the replay at startup precedes member.server
         self.ledger.applied(applied, revision, member.name, member.world.clock.now)
         if applied.change is not None:
             self.configs.applied(member, index)
-            if member.id in member.parts.membership.removed:
-                member.after(member.world.random.random(), member.stop)
 
     def identified(self, member: Member, user: str, token: str) -> None:
         """Check a token that a member accepts."""
-        login, index = int(token.rpartition(".")[2]), member.parts.applier.index
+        login, index = int(token.rpartition(".")[2]), member.applier.index
         require(
             not self.ledger.model.access.was_logged_out(user, login, index),
             "no token outlives its user",
@@ -360,7 +371,7 @@ class Rules:
 
     def reads(self, member: Member, user: str, key: bytes) -> None:
         """Check a read that a member allows."""
-        access = self.ledger.model.access.at(member.parts.applier.index)
+        access = self.ledger.model.access.at(member.applier.index)
         require(
             not access.is_on or access.may(user, (key, b"")),
             "reads need a right",

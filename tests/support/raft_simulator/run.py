@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import shutil
 import tempfile
@@ -11,11 +12,8 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
-from unittest.mock import patch
 
-from etcd_pinwheel.server_stub.apply import leases
-from etcd_pinwheel.server_stub.mvcc import index
-
+from .booting import simulated_server
 from .ending import finish
 from .profile import Profile, draw
 from .violation import Violation
@@ -71,11 +69,12 @@ def run(
     directory = Path(tempfile.mkdtemp(prefix="simulation-", dir=_memory()))
     world = RaftCluster(random, drawn, directory, show)
     rule = detail = ""
-    small_slices = ExitStack()
-    """Makes entries with more than one key take several small_slices."""
+    cleanup = ExitStack()
     try:
-        small_slices.enter_context(patch.object(index, "KEYS_PER_SLICE", 1))
-        small_slices.enter_context(patch.object(leases, "KEYS_PER_SLICE", 1))
+        cleanup.callback(shutil.rmtree, directory)
+        cleanup.callback(logging.disable, logging.root.manager.disable)
+        logging.disable()  # the trace replaces the servers' logs
+        cleanup.enter_context(simulated_server(drawn))
         world.begin()
         world.clock.run_until(drawn.fault_seconds)
         finish(world)
@@ -84,21 +83,22 @@ def run(
     except Exception as error:  # the product, or the simulator, has a bug
         rule, detail = f"raises {type(error).__name__}", _described(error)
     finally:
-        small_slices.close()
-        for member in world.members.values():
-            member.discard()
-        shutil.rmtree(directory)
-    return Outcome(
-        seed,
-        drawn,
-        rule,
-        detail,
-        world.trace.hash,
-        world.trace.tail(),
-        world.clock.events,
-        world.clock.now,
-        _counts(world),
-    )
+        outcome = Outcome(
+            seed,
+            drawn,
+            rule,
+            detail,
+            world.trace.hash,
+            world.trace.tail(),
+            world.clock.events,
+            world.clock.now,
+            _counts(world),
+        )
+        with cleanup:
+            for member in world.members.values():
+                member.discard()
+            world.clock.end_tasks()
+    return outcome
 
 
 def _memory() -> Path | None:

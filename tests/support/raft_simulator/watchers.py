@@ -66,7 +66,7 @@ class Watcher:
             return
         self.member = member = world.random.choice(up)
         self._incarnation = member.incarnation
-        self._stream = member.parts.store.watch_stream(lambda: None)
+        self._stream = member.server.store.watch_stream(lambda: None)
         key, end = _EVERYTHING if self.key is None else (self.key, b"")
         self._stream.watch(key, end, start_revision=self.seen + 1)
         world.trace.note(self.name, f"watches at {member.name} from {self.seen + 1}")

@@ -16,7 +16,6 @@ from etcd_pinwheel.protos.etcdserverpb import (
     RequestOp,
     TxnRequest,
 )
-from etcd_pinwheel.server_stub.apply.applied_entry import AppliedEntry
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
 
 from .access import ROOT
@@ -54,12 +53,14 @@ class Operation:
     def is_read(self) -> bool:
         return self._request is None
 
-    def written(self, applied: AppliedEntry, revision: int) -> None:
-        """Handle the result of a write."""
+    def written(self, response: Any) -> None:
+        """Handle the response to a write, which is None if the applier has rejected it."""
         if self.outcome:
             return
-        index = applied.entry.Index
         ledger = self.client.world.ledger
+        index = ledger.index_of.get(self.request.header.ID, 0)
+        require(index, "writes are applied before they are acknowledged", self.client.name)
+        revision = ledger.expected[index].revision
         require(
             index > self._floor_index and revision >= self._floor_revision,
             "linearizable writes",
@@ -67,8 +68,8 @@ class Operation:
             f" entry {self._floor_index} and revision {self._floor_revision} were acknowledged",
         )
         ledger.acknowledge(index, revision)
-        if self.request.HasField("authenticate") and applied.refused is None:
-            self.client.token = applied.response.token  # type: ignore[union-attr]
+        if self.request.HasField("authenticate") and response is not None:
+            self.client.token = response.token
         self._ends("done", f"entry {index} revision {revision}")
 
     def reads(self, store: WatchableStore) -> None:
@@ -152,9 +153,7 @@ class Client:
         if not member.is_up:
             operation.fails("refused")
             return
-        service = member.service
-        action = service.read if operation.is_read else service.write
-        member.enter(member.incarnation, action, (operation,))
+        member.enter(member.service.serve, operation)
 
     # Drawing operations
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
@@ -15,7 +16,7 @@ from .administrator import Administrator
 from .booting import CLUSTER_ID, initial_cluster
 from .clock import Clock
 from .configs import Configuration
-from .disk import CrashingBackend, Disk
+from .disk import Disk
 from .ledger import Ledger
 from .member import Member
 from .nemesis import Nemesis
@@ -42,7 +43,7 @@ class RaftCluster:
         """Create a run. ``directory`` holds the members' WALs, and ``show`` gets the trace."""
         self.random = random
         self.profile = profile
-        self.clock = Clock()
+        self.clock = Clock(random.getrandbits(64))
         self.trace = Trace(self.clock, show)
         self.network = Network(self.clock, random)
         self.network.message_faults = profile.message_faults
@@ -94,10 +95,9 @@ class RaftCluster:
 
     def _listed_by(self, member: Member) -> tuple[ClusterMember, ...]:
         """Return a member's member list, which is the initial one until it has applied that."""
-        parts = member.parts
-        if parts.applier.index < len(self.initial_members):
+        if member.applier.index < len(self.initial_members):
             return initial_cluster(self.initial_members).members
-        return parts.membership.cluster.members
+        return member.applier.membership.cluster.members
 
     def crashed(self, member: Member) -> None:
         """Schedule the restart of a crashed member."""
@@ -107,7 +107,7 @@ class RaftCluster:
         """Start a stopped member, unless it must stay down."""
         if member.is_up or member.id in self.wiped:
             return
-        if self.has_faults and member.was_removed():
+        if self.has_faults and member.was_removed:
             return
         member.start()
 
@@ -151,22 +151,23 @@ class RaftCluster:
     def _deliver(self, message: Message) -> None:
         self.members[message.to].receive(message)
 
-    def send_snapshot(self, sender: Member, message: Message, state: CrashingBackend) -> None:
-        """Send a snapshot, which takes some time. The sender always learns the result."""
+    def send_snapshot(self, message: Message, database: bytes) -> asyncio.Future[bool]:
+        """Send a snapshot, which takes some time. The sender always learns whether it arrived."""
         receiver = self.members.get(message.to)
         link = (message.sender, message.to)
         lost = self.random.random() < self.network.message_faults.drop
-        seconds = _SNAPSHOT_SECONDS * (0.2 + 2 * self.random.random())
+        arrived = self.clock.create_future()
 
         def arrive() -> None:
             ok = not lost and link not in self.network.cuts
             ok = ok and receiver is not None and receiver.is_up
             if ok and receiver is not None:
-                receiver.receive_snapshot(message, state)
-            sender.enter(incarnation, sender.snapshot_sent, (message.to, ok))
+                self.nemesis.snapshot_arrives(receiver)
+                receiver.receive(message, database)
+            arrived.set_result(ok)
 
-        incarnation = sender.incarnation
-        self.clock.after(seconds, arrive)
+        self.clock.after(_SNAPSHOT_SECONDS * (0.2 + 2 * self.random.random()), arrive)
+        return arrived
 
     # Recovery
 
@@ -181,6 +182,5 @@ class RaftCluster:
             member.disk.fails = False
             member.disk_seconds = 0.001
             member.crash_step = None
-            if member.is_up and member.is_paused:
-                member.resume()
+            member.resume()
             self.revive(member)

@@ -1,4 +1,4 @@
-"""A backend in memory, for tests and the simulator."""
+"""A backend in memory, for tests."""
 
 from __future__ import annotations
 
