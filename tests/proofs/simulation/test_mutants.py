@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from etcd_pinwheel.server_stub.replication.consensus import Consensus
 from tests.support.raft_simulator.mutant_seeds import Detection, detections
 from tests.support.raft_simulator.mutants import MUTANTS, mutated
+from tests.support.raft_simulator.patching import edited
 from tests.support.raft_simulator.run import run
 
 DETECTIONS = detections()
@@ -32,3 +34,8 @@ def test_without_the_bug_the_seed_passes(seed: int) -> None:
 
 def test_every_planted_bug_is_described() -> None:
     assert not [name for name, mutant in MUTANTS.items() if not mutant.detail]
+
+
+def test_an_edit_that_no_longer_matches_the_source_is_rejected() -> None:
+    with pytest.raises(ValueError, match=r"Consensus\._turn must contain 'gone' once; found 0"):
+        edited(Consensus._turn, {"gone": "pass"})

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 from unittest.mock import patch
 
-from . import faults_of_logs, faults_of_members, faults_of_votes
+from . import faults_of_drivers, faults_of_logs, faults_of_members, faults_of_votes
 from .patching import Patch
 
 Mutation = Callable[[Patch], None]
@@ -29,7 +29,7 @@ class Mutant:
 
 
 def _collect() -> dict[str, Mutant]:
-    modules = (faults_of_votes, faults_of_logs, faults_of_members)
+    modules = (faults_of_votes, faults_of_logs, faults_of_members, faults_of_drivers)
     mutations = [
         mutation
         for module in modules
