@@ -36,6 +36,13 @@ def test_a_seed_reproduces_its_run() -> None:
     assert run(SEED + 1).trace_hash != first.trace_hash
 
 
+@pytest.mark.parametrize("seed", [25, 766], ids=["commit not saved", "commit not received"])
+def test_a_voter_that_is_stranded_by_a_removal_is_counted(seed: int) -> None:
+    outcome = run(seed)
+    assert not outcome.failed, str(outcome)
+    assert outcome.counts["stranded voters"] == 1
+
+
 @pytest.mark.parametrize("hash_seed", ["1", "31337"])
 def test_a_run_does_not_depend_on_the_hashes_of_strings(hash_seed: str) -> None:
     script = f"from tests.support.raft_simulator.run import run; print(run({SEED}).trace_hash)"

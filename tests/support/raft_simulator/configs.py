@@ -44,6 +44,10 @@ class Configs:
         """Return the newest configuration that any member has applied."""
         return self._by_index[self._indexes[-1]] if self._indexes else None
 
+    def newest_index(self) -> int:
+        """Return the index of that configuration's entry, or 0."""
+        return self._indexes[-1] if self._indexes else 0
+
     def applied(self, member: Member, index: int) -> None:
         """Record and check a change that a member has applied."""
         mine = Configuration.of(member.raft.config_state())

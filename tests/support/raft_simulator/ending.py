@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 _TIMEOUTS_TO_LEAD = 20
 """Election timeouts until there must be a leader and all logs must be equal."""
+_RECOVERS = "recovers when all faults end"
 
 
 def finish(world: RaftCluster) -> None:
@@ -29,7 +30,14 @@ def finish(world: RaftCluster) -> None:
     clock, profile = world.clock, world.profile
     clock.run_until(clock.now + 0.5)
     world.clients_run = False
-    _settle(world, 5 + 2 * _TIMEOUTS_TO_LEAD * profile.election_ticks * profile.tick_seconds)
+    try:
+        _settle(world, 5 + 2 * _TIMEOUTS_TO_LEAD * profile.election_ticks * profile.tick_seconds)
+    except Violation as violation:
+        if violation.rule != _RECOVERS or not _is_stranded(world):
+            raise
+        world.is_stranded = True
+        clock.raise_unseen_error()
+        return
     if world.ledger.model.access.now.is_on:
         _turn_access_off(world)
     _test_every_voter(world)
@@ -39,12 +47,25 @@ def finish(world: RaftCluster) -> None:
     clock.raise_unseen_error()
 
 
+def _is_stranded(world: RaftCluster) -> bool:
+    """Return whether the last of two voters needs the vote of the other, which was removed.
+
+    It has the removal in its log, but cannot learn that it is committed. etcd's Raft has the same
+    limit, because a change takes effect only when it is applied.
+    """
+    voters, removal = world.configuration().voters, world.rules.configs.newest_index()
+    if len(voters) != 1 or not (last := world.members[min(voters)]).is_up:
+        return False
+    log = last.raft.log
+    return len(last.raft.config_state().voters) == 2 and log.committed < removal <= log.last_index
+
+
 def _settle(world: RaftCluster, seconds: float) -> None:
     """Wait until every member has all entries; fail after `seconds`."""
     limit = world.clock.now + seconds
     while why := _unsettled(world):
         if world.clock.now > limit:
-            raise Violation("recovers when all faults end", why)
+            raise Violation(_RECOVERS, why)
         world.nemesis.start_joined()
         _remove_wiped_members(world)
         world.clock.run_until(world.clock.now + world.profile.tick_seconds / 2)

@@ -128,4 +128,5 @@ def _counts(world: RaftCluster) -> Counter[str]:
     counts["restarts"] = sum(max(0, each.incarnation - 1) for each in world.members.values())
     counts["snapshots installed"] = world.rules.installs
     counts["membership changes"] = len(world.rules.configs)
+    counts["stranded voters"] = int(world.is_stranded)
     return counts

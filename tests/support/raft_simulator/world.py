@@ -54,6 +54,8 @@ class RaftCluster:
         self.wiped: set[int] = set()
         self.clients_run = True
         """Whether clients make new calls."""
+        self.is_stranded = False
+        """Whether the run ended in the known limit of removing one of two voters (ending.py)."""
         self.has_faults = True
         self.fastest_clock = 1.0
         self.clients = [Client(self, number) for number in range(profile.clients)]
