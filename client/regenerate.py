@@ -40,6 +40,7 @@ CODE: Final = {
     "KeyLike]] | Iterable[tuple[KeyLike, KeyLike]]": "KeyLike]]",
     "Awaitable[bool]": "bool",
     "Awaitable[Leadership]": "Leadership",
+    "Awaitable[Outcome]": "Outcome",
     "Awaitable[T]": "T",
     "Awaitable[TxnResult]": "TxnResult",
     "Awaitable[object]": "object",

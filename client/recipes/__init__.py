@@ -7,7 +7,9 @@ Locks, semaphores      lock_queue, claim_log       lock, claim, claim_key, reser
                                                    key_deletion
 Elections              lock_queue, election_state  election, leader_task, term
 Once per period        periods                     once
-Job queues             job_keys, job_rules         job_queue, job_claim, job_dedup, job_loss
+Job queues             job_keys, job_rules,        job_queue, job_claim, job_search, job_dedup,
+                       job_bid, job_outlook,       job_loss
+                       job_contention
 Barriers, parties      lock_queue                  barrier, party
 Atomic updates         (operations/stm)            transaction
 Watch caches           mirroring                   mirror, live_view

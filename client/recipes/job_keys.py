@@ -7,6 +7,8 @@ Keys under ``<name>.queue/``::
     later/<time>-<id>   a delayed job; the time is in milliseconds since the epoch
     notes/<id>          metadata that survives a move (see Note)
     withdrawn/<id>      its version counts the claims that do not count as attempts
+    cutoffs/<bidder>    voids a competing worker's earlier bids (see job_bid.py), on its lease
+    arrival             written and deleted when a client first waits (see job_contention.py)
     dedup/<key>         the ID of the last job that was put with this dedup key
     failed.queue/...    the dead-letter queue
 
@@ -37,10 +39,9 @@ from ...base import environment
 from ...base.text.nesting import parse_json
 from ..arguments import INT64_MAX, INT64_MIN, seconds, whole_number
 from ..keys import prefix_end
-from ..operations.compare import create_revision, mod_revision, value, version
+from ..operations.compare import create_revision, mod_revision, value
 from ..operations.txn import Txn, delete, get, put
 from ..results import KeyValue, RangeResult, TxnResult
-from ..streams.watch import EventType, WatchEvent
 
 MAX_PRIORITY: Final = 0xFFFF
 MAX_BYTES_MOVED: Final = 256 * 1024
@@ -122,15 +123,11 @@ class Taken:
 
 
 @dataclass(frozen=True, slots=True)
-class Outlook:
-    """Snapshot of the head of a queue."""
+class FreeJob:
+    """A job that had no claim when it was read."""
 
-    revision: int
-    free: tuple[KeyValue, ...]
-    has_more: bool
-    """Whether ``jobs/`` has more keys than were read."""
-    next_due: float
-    """Due time of the first delayed job, or ``math.inf`` if none was read."""
+    id: bytes
+    mod_revision: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,6 +160,10 @@ class JobKeys:
         return self.prefix + b"later/"
 
     @property
+    def arrival(self) -> bytes:
+        return self.prefix + b"arrival"
+
+    @property
     def failed(self) -> JobKeys:
         """The dead-letter queue."""
         return JobKeys(self.prefix + _FAILED)
@@ -180,7 +181,7 @@ class JobKeys:
 
     def due_by(self, now: float) -> tuple[bytes, bytes]:
         """Return the key range of the delayed jobs that are due at ``now``."""
-        nearest = round(now * 1000)  # The comparison below must agree with _due_of.
+        nearest = round(now * 1000)  # The comparison below must agree with due_of.
         last = nearest if nearest / 1000 <= now else nearest - 1
         return self.later, prefix_end(self._later_at(last))
 
@@ -203,14 +204,17 @@ class JobKeys:
     def _later_at(self, milliseconds: int) -> bytes:
         return b"%s%0*d-" % (self.later, _TIME_DIGITS, milliseconds)
 
-    def claim_of(self, job: KeyValue) -> bytes:
-        return self.claims + self.id_of(job)
-
     def note_of(self, job_id: bytes) -> bytes:
         return self.prefix + b"notes/" + job_id
 
-    def _withdrawn_of(self, job_id: bytes) -> bytes:
+    def withdrawn_of(self, job_id: bytes) -> bytes:
         return self.prefix + b"withdrawn/" + job_id
+
+    def side_keys_of(self, job_id: bytes) -> tuple[bytes, bytes]:
+        return self.note_of(job_id), self.withdrawn_of(job_id)
+
+    def cutoff_of(self, lease_id: int, bidder: int) -> bytes:
+        return b"%scutoffs/%x-%08x" % (self.prefix, lease_id, bidder)
 
     # Adding a unique job
 
@@ -229,31 +233,9 @@ class JobKeys:
             .then(put(self.note_of(job_id), note.to_json()))
         )
 
-    # Finding a job
+    # Delayed jobs
 
-    def outlook(self, claims: RangeResult, head: RangeResult) -> Outlook:
-        """Combine all claims and the first keys of :attr:`not_done` into a snapshot."""
-        claimed = {kv.key for kv in claims}
-        jobs = [kv for kv in head if kv.key.startswith(self.jobs)]
-        return Outlook(
-            claims.revision,
-            tuple(job for job in jobs if self.claim_of(job) not in claimed),
-            has_more=head.more and len(jobs) == len(head),
-            next_due=min((self._due_of(kv.key) for kv in head), default=math.inf),
-        )
-
-    def frees_at(self, event: WatchEvent) -> float:
-        """Return the time when an event may make a job available (0: now, ``math.inf``: never)."""
-        if event.key.startswith(self.claims):
-            return 0.0 if event.type is EventType.DELETE else math.inf
-        # A withdrawal also fails the concurrent claims of other workers, which must then retry.
-        if event.key.startswith(self._withdrawn_of(b"")):
-            return 0.0 if event.type is EventType.PUT else math.inf
-        if not event.is_create:
-            return math.inf
-        return 0.0 if event.key.startswith(self.jobs) else self._due_of(event.key)
-
-    def _due_of(self, key: bytes) -> float:
+    def due_of(self, key: bytes) -> float:
         """Return the due time of a key under ``later/``, or ``math.inf`` for any other key."""
         digits, dash, _ = key.removeprefix(self.later).partition(b"-")
         is_time = dash and len(digits) == _TIME_DIGITS and digits.isdigit()
@@ -270,49 +252,20 @@ class JobKeys:
             txn = txn.then(delete(job.key), put(self.jobs + self.id_of_delayed(job), job.value))
         return txn
 
-    # Claiming a job
-
-    def claim(self, job: KeyValue, worker: bytes, lease_id: int, now: float | None) -> Txn:
-        """Claim a job, unless it is gone or already claimed.
-
-        If ``now`` is given, the claim also fails when a delayed job is due by then, because that
-        job may come first. Checking this in the transaction saves a request. It is the only
-        condition that can become true again, so the caller must withdraw a claim that failed on it.
-        """
-        claim, job_id = self.claim_of(job), self.id_of(job)
-        keys = claim, job.key, self.note_of(job_id), self._withdrawn_of(job_id)
-        reads = [get(key) for key in keys]
-        txn = Txn().when(version(claim) == 0, mod_revision(job.key) == job.mod_revision)
-        if now is not None:
-            txn = txn.when(version(*self.due_by(now)) == 0)
-        taking = put(claim, worker, lease=lease_id), put(job.key, ignore_value=True)
-        return txn.then(*taking, *reads).otherwise(*reads)
-
-    def withdraw(self, job: KeyValue, worker: bytes) -> Txn:
-        """Undo a claim that was never delivered to the application, even one still in flight.
-
-        If the claim has not been applied yet, rewriting the job makes it fail. Either way the job's
-        version grows by one without an attempt, which ``withdrawn/`` compensates for.
-        """
-        claim, discount = self.claim_of(job), put(self._withdrawn_of(self.id_of(job)))
-        is_unchanged = mod_revision(job.key) == job.mod_revision
-        prevent = Txn().when(is_unchanged).then(put(job.key, ignore_value=True), discount)
-        return Txn().when(value(claim) == worker).then(delete(claim), discount).otherwise(prevent)
+    # Settling a job. Except for a refund, these write nothing if the worker has lost its claim.
 
     def refund(self, taken: Taken) -> Txn:
         """Make a job available to other workers, and do not count this attempt.
 
         This also works after the claim's lease has ended, until another worker claims the job.
         """
-        withdrawn = self._withdrawn_of(self.id_of(taken.job))
+        withdrawn = self.withdrawn_of(self.id_of(taken.job))
         is_untouched = (
             mod_revision(taken.job.key) == taken.job.mod_revision,
             mod_revision(withdrawn) == (taken.withdrawn.mod_revision if taken.withdrawn else 0),
         )
         late = Txn().when(*is_untouched).then(put(withdrawn))
         return self.release(taken).then(put(withdrawn)).otherwise(late)
-
-    # Settling a job. These transactions write nothing if the worker has lost its claim.
 
     def release(self, taken: Taken) -> Txn:
         """Make a job available to other workers."""
@@ -325,7 +278,7 @@ class JobKeys:
         return _while_held(taken).then(
             delete(taken.job.key),
             delete(taken.claim.key),
-            delete(self._withdrawn_of(job_id)),
+            delete(self.withdrawn_of(job_id)),
             put(self.key_of(job_id, due), taken.job.value),
             put(self.note_of(job_id), note.to_json()),
         )
@@ -376,32 +329,10 @@ def _while_held(taken: Taken) -> Txn:
     return Txn().when(create_revision(taken.claim.key) == taken.claim.create_revision)
 
 
-def _found(response: TxnResult) -> list[KeyValue | None]:
-    """Return the key found by each read of a transaction, or None where it found nothing."""
-    reads = (each for each in response.responses if isinstance(each, RangeResult))
-    return [read[0] if read.kvs else None for read in reads]
-
-
-def claimed(response: TxnResult, worker: bytes) -> Taken | None:
-    """Return the job if this worker holds it, possibly from an attempt whose response was lost."""
-    claim, job, noted, withdrawn = _found(response)
-    if claim is None or job is None or claim.value != worker:
-        return None
-    note = Note.from_json(noted.value) if noted else Note()
-    attempts = note.attempts + job.version - 1 - (withdrawn.version if withdrawn else 0)
-    side_keys = tuple(kv.key for kv in (noted, withdrawn) if kv)
-    return Taken(job, claim, note, attempts, side_keys, withdrawn)
-
-
-def is_overtaken(response: TxnResult, job: KeyValue) -> bool:
-    """Return whether a claim failed only because a delayed job is due."""
-    claim, present, *_ = _found(response)
-    return claim is None and present is not None and present.mod_revision == job.mod_revision
-
-
 def is_lost(response: TxnResult) -> bool:
     """Return whether removing a job failed and the job is still unfinished.
 
     If no key of the job remains, an earlier attempt removed it or another worker finished it.
     """
-    return not response.succeeded and any(_found(response))
+    reads = (each for each in response.responses if isinstance(each, RangeResult))
+    return not response.succeeded and any(read.kvs for read in reads)

@@ -1,8 +1,10 @@
-"""Claiming and releasing a job. The transactions are built in recipes/job_keys.py."""
+"""Claiming and releasing a job. recipes/job_bid.py and job_keys.py build the transactions."""
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -20,38 +22,24 @@ from ...errors import (
     NotSent,
     Refused,
     RequestTooLarge,
-    WaitTimedOut,
 )
 from ...operations.txn import Txn, commit_until_known
-from ...recipes.job_keys import (
-    JobKeys,
-    Outlook,
-    Taken,
-    claimed,
-    is_lost,
-    is_overtaken,
-    new_worker_id,
-)
+from ...recipes.job_bid import Bid, Outcome
+from ...recipes.job_keys import FreeJob, JobKeys, Taken, is_lost, new_worker_id
 from ...recipes.job_rules import WORKER_LOST, RetryRules
-from ...results import KeyValue, TxnResult
+from ...results import TxnResult
 from ...runtime import events
 from ...runtime.async_waiting import cleanup, shielded, sleep
 from ...runtime.clock import monotonic
 from ..lease import AsyncLease
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.leases import dedicated_lease
-from ..recipe_core.watches import watch_after
 from ..release import unless_rejected
 from ..sweeper import AsyncSweeper
 from .job_dedup import look_up
 from .job_loss import AsyncJobLoss
+from .job_search import AsyncJobSearch
 
-FIRST_JOBS: Final = 16
-"""Initial number of jobs to read. The limit doubles while all of them are claimed."""
-DUE_JOBS: Final = 32
-"""Due jobs to move per transaction. Each uses two of etcd's 128 operations."""
-CLOCK_SECONDS: Final = 10.0
-"""Interval at which a waiting worker checks for wall-clock jumps. This sends no request."""
 MAX_UNCOUNTED_ATTEMPTS: Final = 10
 """The number of shutdowns that a job survives for free. A job that always stops its worker, or that
 always hangs under a timeout that looks like a shutdown, must still reach the dead-letter queue."""
@@ -80,12 +68,11 @@ class AsyncJobClaim:
         self.namespace = core.caller.full_key(b"")
         self.taken: Taken | None = None
         self.lost: AsyncJobLoss | None = None
-        self._withdrawal: Txn | None = None
-        """Transaction that undoes the last claim, or None if that claim can have no effect."""
-        self._on_close: Txn | None = None
-        """Transaction to commit if the client closes, or None if the claim is not registered."""
-        self._last_claim: tuple[bytes, bytes] | None = None
-        """The key and value of the last claim that was sent."""
+        self._last_bid: Bid | None = None
+        self._pending: Bid | None = None
+        """The last bid, or None if it can have no effect."""
+        self._on_close: Callable[[], Txn] | None = None
+        """Builds the transaction to commit if the client closes. None while unregistered."""
 
     # Claiming
 
@@ -96,10 +83,8 @@ class AsyncJobClaim:
         while self.taken is None:
             try:
                 await self._withdraw_last()  # otherwise it could hold a second job unknowingly
-                await self._renew_lease()
-                outlook = await self._take_free()
-                if self.taken is None:
-                    await self._wait_for_free(outlook, deadline)
+                lease = await self._renew_lease()
+                await AsyncJobSearch(self._core, self._keys, lease.id, self._claim).run(deadline)
             except (Compacted, HistoryLost):
                 pass  # read again
             except EtcdError as error:
@@ -111,8 +96,8 @@ class AsyncJobClaim:
                     self.lease = None
                 await sleep(backoff.next_seconds())
 
-    async def _renew_lease(self) -> None:
-        """Grant a dedicated lease if there is none, or if it was lost during the wait."""
+    async def _renew_lease(self) -> AsyncLease:
+        """Return the lease. Grant a dedicated one if there is none, or if it has been lost."""
         if self._dedicated_ttl is None:
             assert self.lease is not None
             self.lease.lost.check()
@@ -121,90 +106,54 @@ class AsyncJobClaim:
             self.lease = None
             lease = dedicated_lease(self._core, self._dedicated_ttl)
             self.lease = await lease.open()
+        return self.lease
 
-    async def _take_free(self) -> Outlook:
-        """Claim the first job that is free and due, and return the last queue state read."""
-        now = environment.wall_time()
-        outlook = await self._try_jobs(now)
-        if outlook is None:
-            await self._admit_due(now)
-            outlook = await self._try_jobs(None)  # a stream of due jobs must not starve the worker
-            assert outlook is not None
-        return outlook
+    async def _claim(
+        self, jobs: tuple[FreeJob, ...], revision: int, bidder: int, now: float | None
+    ) -> Outcome:
+        """Try to claim the first of these jobs that is still free. See :class:`.Bid`."""
+        lease, worker = await self._renew_lease(), new_worker_id(self._worker)
+        bid = Bid(self._keys, jobs, revision, worker, lease.id, bidder, now)
+        outcome = await self._send(bid)
+        if bid.is_wide and outcome.won:
+            self._set_pending(bid := bid.only(outcome.won))
+            if outcome.taken is None:  # an earlier attempt won, so this only reads the job
+                outcome = bid.outcome(await self._commit(bid.txn()))
+        if outcome.is_void and not bid.is_wide:
+            await self._withdraw_last()  # a duplicate of the request may still be in flight
+        elif (taken := outcome.taken) is None or await self._fail_if_exhausted(taken):
+            self._set_pending(None)
+            return replace(outcome, taken=None)
+        else:
+            self.taken, self.lost = taken, AsyncJobLoss(self._core, lease, taken.claim)
+            self._set_on_close(partial(self._refund_or_release, taken))
+        return outcome
 
-    async def _try_jobs(self, now: float | None) -> Outlook | None:
-        """Try free jobs until a claim succeeds. Return None if due jobs must be admitted first."""
-        limit = FIRST_JOBS
-        while True:
-            outlook = await self._read_outlook(limit)
-            if now is not None and outlook.next_due <= now:
-                return None
-            for job in outlook.free:
-                if not await self._claim(job, now):
-                    return None
-                if self.taken is not None:
-                    return outlook
-            if not outlook.has_more:
-                return outlook
-            limit *= 2
-
-    async def _read_outlook(self, limit: int) -> Outlook:
-        # Not a transaction: etcd before 3.5.5 crashes when a read-only transaction is canceled.
-        claims = await self._kv.range(self._keys.claims, prefix=True, keys_only=True)
-        head = await self._kv.range(
-            *self._keys.not_done, keys_only=True, limit=limit, revision=claims.revision
-        )
-        return self._keys.outlook(claims, head)
-
-    async def _admit_due(self, now: float) -> None:
-        """Move all due jobs to the ready jobs, so that priorities apply across both."""
-        limit = DUE_JOBS
-        while due := await self._kv.range(*self._keys.due_by(now), limit=limit):
-            try:
-                await self._commit(self._keys.admit(due))
-            except Refused as error:
-                if len(due) == 1 or is_outage(error):
-                    raise
-                limit = len(due) // 2  # this server's request limits are below etcd's defaults
-
-    async def _claim(self, job: KeyValue, now: float | None) -> bool:
-        """Try to claim a job. Return False if jobs due by ``now`` must be admitted first."""
-        assert self.lease is not None
-        worker = new_worker_id(self._worker)  # unique, so a late withdrawal undoes no other claim
-        self._withdrawal = self._keys.withdraw(job, worker)
-        self._last_claim = self._keys.claim_of(job), worker
-        self._set_on_close(self._withdrawal)
+    async def _send(self, bid: Bid) -> Outcome:
+        """Commit a bid. It stays pending after an error, unless it certainly had no effect."""
+        self._set_pending(bid)
         try:
-            response = await self._commit(self._keys.claim(job, worker, self.lease.id, now))
+            response = await self._commit(bid.txn())
         except (NotSent, Refused):
-            self._forget_withdrawal()
+            self._set_pending(None)
             raise
         except NoSpace as error:
             # A withdrawal has to wait for the end of the alarm, so each take() would leave one
-            found = await self._kv.get(self._keys.claim_of(job))
-            if error.attempts == 1 and (found is None or found.value != worker):
-                self._forget_withdrawal()
+            claims = await self._kv.range(*bid.claim_range)
+            if error.attempts == 1 and all(claim.value != bid.worker for claim in claims):
+                self._set_pending(None)
             raise
-        if now is not None and is_overtaken(response, job):
-            await self._withdraw_last()  # a duplicate of the request may still be in flight
-            return False
-        taken = claimed(response, worker)
-        if taken is None or await self._fail_if_exhausted(taken):
-            self._forget_withdrawal()
-        else:
-            self.taken, self.lost = taken, AsyncJobLoss(self._core, self.lease, taken.claim)
-            self._set_on_close(self._refund_or_release(taken))
-        return True
+        return bid.outcome(response)
 
-    def _forget_withdrawal(self) -> None:
-        self._withdrawal = None
-        self._set_on_close(None)
+    def _set_pending(self, bid: Bid | None) -> None:
+        self._pending, self._last_bid = bid, bid or self._last_bid
+        self._set_on_close(None if bid is None else bid.withdrawal)
 
     async def _withdraw_last(self) -> None:
-        if self._withdrawal is not None:
-            await self._commit(self._withdrawal)
+        if self._pending is not None:
+            await self._give_up(self._pending.withdrawal(), None)
             self._note_release()
-            self._forget_withdrawal()
+            self._set_pending(None)
 
     async def _fail_if_exhausted(self, taken: Taken) -> bool:
         """Dead-letter a job whose final worker could not, and return whether it was moved."""
@@ -217,22 +166,6 @@ class AsyncJobClaim:
             return False
         self._note_release()
         return True
-
-    async def _wait_for_free(self, outlook: Outlook, deadline: float) -> None:
-        """Wait until a job is added, is released or becomes due."""
-        keys, free_at = self._keys, outlook.next_due
-        async with watch_after(self._core, outlook.revision, keys.prefix, prefix=True) as watch:
-            while (seconds := free_at - environment.wall_time()) > 0:
-                left = deadline - monotonic()
-                try:
-                    batch = await watch.next_batch(min(seconds, left, CLOCK_SECONDS))
-                except WaitTimedOut:
-                    if left > min(seconds, CLOCK_SECONDS):
-                        continue
-                    raise WaitTimedOut(f"timed out waiting for a job in {self._name}") from None
-                if batch is None or batch.is_progress:  # a restore may have changed the queue
-                    return
-                free_at = min(free_at, *map(keys.frees_at, batch.events))
 
     # Releasing
 
@@ -300,18 +233,17 @@ class AsyncJobClaim:
     @shielded
     async def withdraw(self) -> None:
         """Undo a claim that the application has not seen, even if its outcome is unknown."""
-        await self._release_with([] if self._withdrawal is None else [self._withdrawal])
+        await self._release_with([] if self._pending is None else [self._pending.withdrawal()])
 
     @cleanup
     async def _release_with(self, candidates: list[Txn]) -> None:
         """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
         self._stop_checks()
-        self._set_on_close(candidates[0] if candidates else None)
+        self._set_on_close((lambda: candidates[0]) if candidates else None)
         try:
             if candidates:
-                seconds = core.backlog.timeout_seconds
-                await core.run_operation(commit_until_known, candidates[0], seconds)
+                await self._give_up(candidates[0], core.backlog.timeout_seconds)
         except BaseException as error:
             try:
                 core.backlog.add(partial(self._release_in_background, candidates))
@@ -331,6 +263,11 @@ class AsyncJobClaim:
                 break
         await self._finish()
 
+    async def _give_up(self, txn: Txn, seconds: float | None) -> None:
+        """Commit a transaction that ends the claim, unless the claim has ended with its lease."""
+        with suppress(LeaseNotFound):  # a withdrawal may attach a cutoff to the lease
+            await self._core.run_operation(commit_until_known, txn, seconds)
+
     async def _finish(self) -> None:
         self._set_on_close(None)
         self._note_release()
@@ -342,11 +279,10 @@ class AsyncJobClaim:
 
     def _note_release(self) -> None:
         """Have the claim deleted again if a snapshot restore brings it back on a live lease."""
-        if self._dedicated_ttl is None and self.lease is not None and self._last_claim is not None:
-            key, worker = self._last_claim
-            AsyncSweeper.of(self._core).log_of(self.lease).add(
-                self._core.caller.full_key(key), worker
-            )
+        if self._dedicated_ttl is None and self.lease is not None and (bid := self._last_bid):
+            log = AsyncSweeper.of(self._core).log_of(self.lease)
+            for job in bid.jobs:
+                log.add(self._core.caller.full_key(self._keys.claims + job.id), bid.worker)
 
     async def _end_lease(self) -> None:
         if self._dedicated_ttl is not None and self.lease is not None:
@@ -359,20 +295,20 @@ class AsyncJobClaim:
         """Whether the lease was lost because the client is closing or closed."""
         return self.lease is not None and isinstance(self.lease.lost.cause, ClientClosed)
 
-    def _set_on_close(self, txn: Txn | None) -> None:
+    def _set_on_close(self, build: Callable[[], Txn] | None) -> None:
         """Register the transaction that releases the job if the client closes, or unregister."""
-        self._on_close = txn
+        self._on_close = build
         # The claim's key is not unique here: workers of one client compete for the same job.
         name = b"job claim %x" % id(self)
-        if txn is None:
+        if build is None:
             self._core.shared.claims.pop(name, None)
         else:
             self._core.shared.claims[name] = self
 
     async def _end_on_close(self, seconds: float) -> None:
         """Release the job as the client closes."""
-        if (txn := self._on_close) is not None:
-            await self._core.run_operation(commit_until_known, txn, seconds)
+        if (build := self._on_close) is not None:
+            await self._give_up(build(), seconds)
             self._set_on_close(None)
 
     async def _commit(self, txn: Txn) -> TxnResult:

@@ -10,11 +10,11 @@ import pytest
 from google.protobuf.message import Message
 
 from etcd_pinwheel import AsyncJob, ClaimLost, InvalidArgument
-from etcd_pinwheel.client import results
 from etcd_pinwheel.client.aio.lease import AsyncLease
-from etcd_pinwheel.client.aio.recipes import job_claim
+from etcd_pinwheel.client.aio.recipes import job_search
 from etcd_pinwheel.client.errors import RequestTooLarge, WaitTimedOut
-from etcd_pinwheel.client.recipes.job_keys import MAX_BYTES_MOVED
+from etcd_pinwheel.client.recipes.job_bid import Bid
+from etcd_pinwheel.client.recipes.job_keys import MAX_BYTES_MOVED, FreeJob
 from etcd_pinwheel.client.recipes.job_rules import GIVEN_BACK, WORKER_LOST
 from etcd_pinwheel.client.runtime.events import THROTTLE_SECONDS
 from etcd_pinwheel.protos.errors import Code
@@ -54,7 +54,7 @@ def test_a_worker_notices_that_its_clock_was_set(harness: QueueHarness) -> None:
     harness.put("x", delay=HOUR)
     taking = harness.begin(harness.queue().take(ttl=TTL).open())
     harness.loop.kernel.wall_time = lambda: EPOCH_SECONDS + HOUR
-    harness.wait(job_claim.CLOCK_SECONDS)
+    harness.wait(job_search.CLOCK_SECONDS)
     assert taking.result().text == "x"
 
 
@@ -87,7 +87,7 @@ def test_a_job_takes_four_requests_however_many_are_not_due(
 def test_priorities_hold_among_all_that_are_due(harness: QueueHarness, backlog: int) -> None:
     for _ in range(backlog):
         harness.put("waiting", priority=1)
-    for _ in range(job_claim.DUE_JOBS + 1):
+    for _ in range(job_search.DUE_JOBS + 1):
         harness.put("bulk", delay=1, priority=1)
     harness.put("urgent", delay=2)
     harness.wait(2)
@@ -169,7 +169,8 @@ def test_a_worker_wakes_if_a_withdrawal_has_made_its_claim_fail(harness: QueueHa
 
     def withdraw_another(request: Request) -> None:
         (kv,) = harness.store.keys.values()
-        harness.store.answer(KEYS.withdraw(results.KeyValue.of(kv), b"other").to_request())
+        job = FreeJob(kv.key.removeprefix(KEYS.jobs), kv.mod_revision)
+        harness.store.answer(Bid(KEYS, (job,), 0, b"other", 0, 0, None).withdrawal().to_request())
         harness.core.answer(request)
 
     harness.on_next_txn(withdraw_another)
@@ -315,6 +316,9 @@ def test_no_job_is_lost_or_duplicated_by_lost_and_late_requests(
         harness.wait(1)
     for request in late:
         harness.store.answer(request)
+    assert "claims" not in harness.folders
+    for lease in leases:
+        harness.store.revoke(lease.id)
     failed = [
         key.removeprefix(KEYS.failed.jobs).decode()
         for key in harness.store.keys
