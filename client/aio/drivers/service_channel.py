@@ -4,15 +4,21 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import suppress
 from types import TracebackType
-from typing import Any, Self, TypeAlias
+from typing import Any, Final, Self, TypeAlias
 
 import grpc
 import grpc.aio
 
 from ....base import environment
+from ...errors import InvalidArgument, NoInstances
 from ...recipes.discovery.channel import (
+    CONNECT_POLL_SECONDS,
+    CONNECT_SECONDS,
+    READY,
     RESOLVE_SECONDS,
+    Arguments,
     PresentChannels,
     ServiceMethod,
     Target,
@@ -27,13 +33,16 @@ Listener: TypeAlias = Callable[[Iterable[Instance]], Awaitable[None]]
 Instances: TypeAlias = Callable[[Listener, float], Awaitable[Background]]
 """Calls a listener with all instances now, after every change, and at an interval in seconds."""
 
+STATE_POLL_SECONDS: Final = 0.05
+"""The interval of waits for a state. They poll, because the channels change meanwhile."""
+
 
 class AsyncServiceChannel(grpc.aio.Channel):
     """A ``grpc.aio.Channel`` that balances calls across the instances of a service.
 
-    Create it with :meth:`.AsyncServices.grpc_channel` and use it in ``async with``. gRPC for Python
-    cannot update a channel's addresses, so the underlying channels are replaced whenever the
-    addresses change. gRPC shares connections between the old and new channels.
+    Create it with :meth:`.AsyncServices.grpc_channel` and use it in ``async with``. Each instance
+    has its own connection, which stays open when other instances join or leave. Entering the block
+    starts connecting, and waits up to half a second for the first connection.
     """
 
     def __init__(
@@ -87,25 +96,21 @@ class AsyncServiceChannel(grpc.aio.Channel):
         return _MultiCallable(self._present, "stream_stream", args, kwargs)
 
     def get_state(self, try_to_connect: bool = False) -> grpc.ChannelConnectivity:
-        use = self._present.begin()
-        try:
-            return use.channel.get_state(try_to_connect)
-        finally:
-            self._present.end(use)
+        return self._present.state(try_to_connect)
 
     async def wait_for_state_change(self, last_observed_state: grpc.ChannelConnectivity) -> None:
-        use = self._present.begin()
-        try:
-            await use.channel.wait_for_state_change(last_observed_state)
-        finally:
-            self._present.end(use)
+        state = self.get_state()
+        with suppress(NoInstances, InvalidArgument):  # either one counts as a change
+            while state == last_observed_state:
+                await asyncio.sleep(STATE_POLL_SECONDS)
+                state = self.get_state()
 
     async def channel_ready(self) -> None:
-        use = self._present.begin()
-        try:
-            await use.channel.channel_ready()
-        finally:
-            self._present.end(use)
+        state = self.get_state(try_to_connect=True)
+        while state is not READY:
+            await asyncio.sleep(STATE_POLL_SECONDS)
+            with suppress(NoInstances):  # the next instance may be about to register
+                state = self.get_state(try_to_connect=True)
 
     @cleanup
     async def close(self, grace: float | None = None) -> None:
@@ -124,7 +129,20 @@ class AsyncServiceChannel(grpc.aio.Channel):
 
     async def __aenter__(self) -> Self:
         self._worker = await self._instances(self._update_targets, RESOLVE_SECONDS)
+        try:
+            await self._wait_for_connection()
+        except BaseException:
+            await self.close()
+            raise
         return self
+
+    async def _wait_for_connection(self) -> None:
+        """Connect now, because starting a call cannot await and would use a combined channel."""
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + CONNECT_SECONDS
+        while loop.time() < deadline and (use := self._present.begin_connecting()):
+            self._present.end(use)
+            await asyncio.sleep(CONNECT_POLL_SECONDS)
 
     async def __aexit__(
         self,
@@ -139,9 +157,9 @@ class _MultiCallable(ServiceMethod[grpc.aio.Channel]):
     """A gRPC method that is invoked on the current underlying channel."""
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        use = self._present.begin()
+        use, arguments = self._present.begin(Arguments(args, kwargs))
         try:
-            call = self._method(use)(*args, **kwargs)
+            call = self._method(use)(*arguments.args, **arguments.kwargs)
             call.add_done_callback(lambda _: self._present.end(use))
         except BaseException:
             self._present.end(use)
@@ -149,5 +167,5 @@ class _MultiCallable(ServiceMethod[grpc.aio.Channel]):
         return call
 
 
-def _state(channel: grpc.aio.Channel) -> grpc.ChannelConnectivity:
-    return channel.get_state(try_to_connect=True)
+def _state(channel: grpc.aio.Channel, try_to_connect: bool) -> grpc.ChannelConnectivity:
+    return channel.get_state(try_to_connect)

@@ -10,7 +10,11 @@ import grpc
 
 from ....base import environment
 from ...recipes.discovery.channel import (
+    CONNECT_POLL_SECONDS,
+    CONNECT_SECONDS,
+    READY,
     RESOLVE_SECONDS,
+    Arguments,
     PresentChannels,
     ServiceMethod,
     Target,
@@ -28,9 +32,8 @@ Instances: TypeAlias = Callable[[Listener, float], Background]
 class ServiceChannel(grpc.Channel):
     """A ``grpc.Channel`` that balances calls across the instances of a service.
 
-    Create it with :meth:`.Services.grpc_channel`. gRPC for Python cannot update a channel's
-    addresses, so the underlying channels are replaced whenever the addresses change. gRPC shares
-    connections between the old and new channels.
+    Create it with :meth:`.Services.grpc_channel`. Each instance has its own connection, which stays
+    open when other instances join or leave. The first call starts connecting.
     """
 
     def __init__(
@@ -112,29 +115,41 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
     """A gRPC method that is invoked on the current underlying channel."""
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        if self._arity.endswith("stream"):
-            return self._start(lambda method: method(*args, **kwargs))
-        return self._finish(lambda method: method(*args, **kwargs))
+        run = self._start if self._arity.endswith("stream") else self._finish
+        return run("__call__", Arguments(args, kwargs))
 
     def with_call(self, *args: Any, **kwargs: Any) -> Any:
-        return self._finish(lambda method: method.with_call(*args, **kwargs))
+        return self._finish("with_call", Arguments(args, kwargs))
 
     def future(self, *args: Any, **kwargs: Any) -> Any:
-        return self._start(lambda method: method.future(*args, **kwargs))
+        return self._start("future", Arguments(args, kwargs))
 
-    def _finish(self, call: Callable[[Any], Any]) -> Any:
+    def _wait_for_connection(self, arguments: Arguments) -> Arguments:
+        """Give the direct channels a moment to connect, and deduct it from the call's timeout."""
+        timeout = arguments.timeout
+        limit = CONNECT_SECONDS if timeout is None else min(CONNECT_SECONDS, timeout / 2)
+        started, waited = environment.monotonic(), 0.0
+        while waited < limit and (use := self._present.begin_connecting()):
+            try:
+                _drive(use.channel)
+            finally:
+                self._present.end(use)
+            waited = environment.monotonic() - started
+        return arguments.with_timeout(timeout - waited) if timeout and waited else arguments
+
+    def _finish(self, form: str, arguments: Arguments) -> Any:
         """Make a call that is complete when it returns."""
-        use = self._present.begin()
+        use, (args, kwargs) = self._present.begin(self._wait_for_connection(arguments))
         try:
-            return call(self._method(use))
+            return getattr(self._method(use), form)(*args, **kwargs)
         finally:
             self._present.end(use)
 
-    def _start(self, call: Callable[[Any], Any]) -> Any:
+    def _start(self, form: str, arguments: Arguments) -> Any:
         """Start a call that continues after it returns."""
-        use = self._present.begin()
+        use, (args, kwargs) = self._present.begin(self._wait_for_connection(arguments))
         try:
-            started = call(self._method(use))
+            started = getattr(self._method(use), form)(*args, **kwargs)
             is_active = started.add_callback(lambda: self._present.end(use))
         except BaseException:
             self._present.end(use)
@@ -151,7 +166,20 @@ def _close(channel: grpc.Channel) -> None:
 _STATES: Final = {state.value[0]: state for state in grpc.ChannelConnectivity}
 
 
-def _state(channel: grpc.Channel) -> grpc.ChannelConnectivity:
-    """Return a channel's state. Unlike grpc.aio, grpc exposes it publicly only to subscribers."""
-    inner: Any = channel
-    return _STATES[inner._channel.check_connectivity_state(True)]
+def _core(channel: Any) -> Any:
+    """Return the object that has a channel's state.
+
+    Unlike grpc.aio, grpc exposes the state publicly only to subscribers, at a thread per channel.
+    """
+    return channel._channel
+
+
+def _state(channel: grpc.Channel, try_to_connect: bool) -> grpc.ChannelConnectivity:
+    return _STATES[_core(channel).check_connectivity_state(try_to_connect)]
+
+
+def _drive(channel: grpc.Channel) -> None:
+    """Wait briefly for a connection. Older grpcio connects only while a thread waits inside it."""
+    if (state := _state(channel, True)) is not READY:
+        deadline = environment.wall_time() + CONNECT_POLL_SECONDS
+        _core(channel).watch_connectivity_state(state.value[0], deadline)

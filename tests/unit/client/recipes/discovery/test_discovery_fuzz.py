@@ -15,7 +15,7 @@ from etcd_pinwheel.client.errors import InvalidArgument
 from etcd_pinwheel.client.recipes.discovery.address import split_address
 from etcd_pinwheel.client.recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile
 from etcd_pinwheel.client.recipes.discovery.catalog import Catalog
-from etcd_pinwheel.client.recipes.discovery.channel import resolve, target_of
+from etcd_pinwheel.client.recipes.discovery.channel import Targets, resolve
 from etcd_pinwheel.client.recipes.discovery.formats import FORMATS, format_of
 from etcd_pinwheel.client.recipes.discovery.instance import (
     MAX_METADATA_DEPTH,
@@ -61,7 +61,7 @@ def registration(name, instance=INSTANCE):
 def use(instance):
     """Do with an instance what callers, gRPC channels and ``pinwheel services`` do."""
     assert 0 <= instance.port < 65536
-    target_of([instance], resolve)
+    Targets(None, (), None).of([instance], resolve)
     json.dumps(dict(instance.metadata))
     if instance.weight:
         Random(0).choices([instance] * 2, [instance.weight] * 2)
@@ -107,7 +107,8 @@ def test_a_port_out_of_range_is_malformed(address):
 
 @pytest.mark.parametrize("host", ["a..b", "a" * 64, "\ud800", "\0"], ids=ascii)
 def test_an_invalid_host_name_does_not_hide_other_instances(host):
-    assert target_of([Instance("b", f"{host}:1"), INSTANCE], resolve) == "ipv4:10.0.0.7:8080"
+    routes = Targets(None, (), None).of([Instance("b", f"{host}:1"), INSTANCE], resolve)
+    assert [target.addresses for target in routes.direct] == ["ipv4:10.0.0.7:8080"]
 
 
 @given(ADDRESSES)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import json
+from collections import Counter
 from typing import Any
 
 import grpc
@@ -13,10 +15,11 @@ from etcd_pinwheel import (
     InvalidArgument,
 )
 from etcd_pinwheel.client.recipes.discovery.channel import (
+    Arguments,
     PresentChannels,
+    Routes,
     Target,
     Targets,
-    target_of,
 )
 from etcd_pinwheel.client.recipes.discovery.instance import Instance
 
@@ -30,6 +33,37 @@ HOSTS = {
 READY = grpc.ChannelConnectivity.READY
 CONNECTING = grpc.ChannelConnectivity.CONNECTING
 FAILING = grpc.ChannelConnectivity.TRANSIENT_FAILURE
+CALL = Arguments((b"",), {})
+
+
+def look_up(host, port):
+    return [(ip, port) for ip in HOSTS[host]]
+
+
+class Channels:
+    """Fake channels, named by their instances: "a" is direct, and "ab" is combined."""
+
+    def __init__(self, **states):
+        self.states, self.opened, self.closed, self.woken = states, [], [], set()
+        self.present = PresentChannels("web", self._open, self.closed.append, self._state)
+        self.lead_to("".join(states))
+
+    def _open(self, target):
+        self.opened.append(target.addresses)
+        return target.addresses
+
+    def _state(self, name, try_to_connect):
+        if try_to_connect:
+            self.woken.add(name)
+        return self.states.get(name, CONNECTING)
+
+    def lead_to(self, names):
+        self.present.lead_to(Routes([Target(each, None) for each in names], [Target(names, None)]))
+
+    def call(self):
+        use, _ = self.present.begin(CALL)
+        self.present.end(use)
+        return use.channel
 
 
 @pytest.mark.parametrize(
@@ -45,8 +79,38 @@ FAILING = grpc.ChannelConnectivity.TRANSIENT_FAILURE
 def test_targets(hosts: str, target: str) -> None:
     instances = [Instance(host, f"{host}:80") for host in hosts.split()]
     idle = Instance("idle", "10.9.9.9:80", weight=0)
-    found = target_of([*instances, idle], lambda host, port: [(ip, port) for ip in HOSTS[host]])
-    assert found == target
+    routes = Targets(None, (), None).of([*instances, idle], look_up)
+    assert "".join(each.addresses for each in routes.combined) == target
+
+
+def test_each_address_has_a_target_that_does_not_depend_on_the_others():
+    instances = [Instance(str(n), f"{host}:80") for n, host in enumerate(["a", "a", "b", "six"])]
+    assert [each.addresses for each in Targets(None, (), None).of(instances, look_up).direct] == [
+        "ipv4:10.0.0.1:80",
+        "ipv4:10.0.0.2:80",
+        "ipv4:10.0.0.3:80",
+        "ipv6:[fe80::1]:80",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("config", "channels"),
+    [
+        ({}, 2),
+        ({"loadBalancingConfig": [{"round_robin": {}}, {"pick_first": {}}]}, 2),
+        ({"loadBalancingPolicy": "ROUND_ROBIN"}, 2),
+        ({"healthCheckConfig": {"serviceName": ""}, "methodConfig": [{"timeout": "1s"}]}, 2),
+        ({"loadBalancingConfig": [{"weighted_round_robin": {}}, {"round_robin": {}}]}, 1),
+        ({"loadBalancingPolicy": "pick_first"}, 1),
+        ({"methodConfig": [{"timeout": "1s"}, {"retryPolicy": {}}]}, 1),
+        ({"methodConfig": [{"hedgingPolicy": {}}]}, 1),
+        ({"methodConfig": 7}, 1),
+        ([], 1),
+    ],
+)
+def test_a_service_config_that_spans_instances_keeps_them_in_one_channel(config, channels):
+    targets = Targets(None, [("grpc.service_config", json.dumps(config))], None)
+    assert len(targets.of([Instance("b", "b:80")], look_up).direct) == channels
 
 
 def test_each_host_is_verified_separately() -> None:
@@ -57,7 +121,7 @@ def test_each_host_is_verified_separately() -> None:
         credentials: grpc.ChannelCredentials | None, authority: str | None = None
     ) -> list[str | None]:
         targets = Targets(credentials, (), authority)
-        found = targets.of(instances, lambda host, port: [(ip, port) for ip in HOSTS[host]])
+        found = targets.of(instances, look_up).combined
         return [dict(targets.options(each)).get("grpc.default_authority") for each in found]
 
     assert authorities(None) == [None]
@@ -70,23 +134,88 @@ def test_each_host_is_verified_separately() -> None:
 @pytest.mark.parametrize(
     ("states", "used"),
     [
-        ({"a": READY, "b": READY}, "abab"),
-        ({"a": READY, "b": FAILING}, "aaaa"),
-        ({"a": CONNECTING, "b": FAILING}, "aaaa"),
-        ({"a": CONNECTING, "b": READY}, "bbbb"),
-        ({"a": FAILING, "b": FAILING}, "abab"),
+        ({"a": READY, "b": READY}, {"a": 3, "b": 3}),
+        ({"a": READY, "b": FAILING, "c": READY}, {"a": 3, "c": 3}),
+        ({"a": CONNECTING, "b": READY}, {"b": 6}),
+        ({"a": CONNECTING, "b": FAILING}, {"ab": 6}),
+        ({"a": FAILING, "b": FAILING}, {"ab": 6}),
+        ({"a": FAILING}, {"a": 6}),
     ],
 )
-def test_calls_go_to_connected_channels_in_turn(states: Any, used: str) -> None:
-    closed: list[str] = []
-    channels = PresentChannels("web", lambda to: to.addresses, closed.append, states.__getitem__)
-    channels.lead_to([Target("b", None), Target("a", None)])
-    uses = [channels.begin() for _ in used]
-    assert "".join(use.channel for use in uses) == used
-    channels.lead_to([Target("a", None)])
-    for use in uses:
-        channels.end(use)
-    assert closed == (["b"] if "b" in states else []), "and what is still needed stays"
+def test_calls_go_to_ready_channels_in_turn_or_else_to_the_combined_one(states, used):
+    channels = Channels(**states)
+    calls = []
+    for _ in range(6):
+        calls.append(channels.call())
+        channels.present.state(False)  # must not take a turn
+    assert Counter(calls) == used
+    assert sorted(channels.opened) == sorted({*states, *used})
+
+
+def test_without_a_ready_channel_calls_avoid_the_hosts_that_have_failed():
+    channels = Channels(a=FAILING, b=CONNECTING)
+    hosts = [Target("a", None), Target("b", None)]
+    channels.present.lead_to(Routes(hosts, hosts))
+    assert {channels.call() for _ in range(4)} == {"b"}
+
+
+def test_clients_start_at_different_instances():
+    assert {Channels(a=READY, b=READY).call() for _ in range(100)} == {"a", "b"}
+
+
+def test_a_channel_closes_when_its_instance_has_left_and_its_calls_have_ended():
+    channels = Channels(a=READY, b=FAILING, c=FAILING)
+    use, _ = channels.present.begin(CALL)
+    channels.lead_to("cd")
+    assert (channels.opened, channels.closed) == (list("abcd"), ["b"])
+    channels.present.end(use)
+    assert channels.closed == ["b", "a"]
+
+
+@pytest.mark.parametrize("event", ["call", "refresh", "change", "close"])
+def test_the_combined_channel_closes_when_it_is_no_longer_needed(event):
+    channels = Channels(a=FAILING, b=FAILING)
+    channels.call()
+    channels.lead_to("ab")
+    assert not channels.closed
+    if event in ("call", "refresh"):
+        channels.states["a"] = READY
+    {
+        "call": channels.call,
+        "refresh": lambda: channels.lead_to("ab"),
+        "change": lambda: channels.lead_to("abc"),
+        "close": channels.present.close,
+    }[event]()
+    assert channels.closed.count("ab") == 1
+
+
+def test_nothing_connects_before_the_first_call_or_opens_after_close():
+    channels = Channels(a=READY)
+    channels.lead_to("ab")
+    assert not channels.woken
+    channels.call()
+    channels.lead_to("abc")
+    assert "c" in channels.woken
+    channels.present.close()
+    channels.lead_to("d")
+    assert channels.opened == sorted(channels.closed) == list("abc")
+
+
+def test_only_the_first_call_of_an_outage_waits_for_a_connection():
+    channels = Channels(a=FAILING, b=CONNECTING)
+    assert channels.present.begin_connecting().channel == "b"
+    channels.call()
+    assert channels.present.begin_connecting() is None
+
+
+@pytest.mark.parametrize(
+    ("states", "waits"),
+    [({"a": READY, "b": READY}, False), ({"a": READY}, True), ({"a": FAILING, "b": FAILING}, True)],
+)
+def test_a_call_waits_for_ready_only_on_a_channel_to_all_instances(states, waits):
+    begin = Channels(**states).present.begin
+    assert begin(Arguments((b"",), {"wait_for_ready": True}))[1].kwargs["wait_for_ready"] is waits
+    assert begin(Arguments((b"", 1, (), None, True), {}))[1] == ((b"", 1, (), None, waits), {})
 
 
 def test_a_call_may_be_dropped_after_its_loop() -> None:
@@ -94,9 +223,10 @@ def test_a_call_may_be_dropped_after_its_loop() -> None:
 
     async def begin() -> tuple[Any, Any]:
         channel = AsyncServiceChannel(None, "greeter", None, ())
-        channel._present.lead_to([Target("127.0.0.1:1", None)])
-        return channel._present, channel._present.begin()
+        targets = [Target("127.0.0.1:1", None)]
+        channel._present.lead_to(Routes(targets, targets))
+        return channel._present, channel._present.begin(CALL)[0]
 
     present, call = asyncio.run(begin())
-    present.lead_to([])
+    present.lead_to(Routes())
     present.end(call)

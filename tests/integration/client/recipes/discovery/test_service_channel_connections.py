@@ -1,0 +1,248 @@
+"""The connections of a gRPC channel while instances join, leave and fail."""
+
+import asyncio
+import gc
+import json
+import socket
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AsyncExitStack, ExitStack
+from types import SimpleNamespace
+
+import grpc
+import psutil
+import pytest
+from grpc_health.v1 import health, health_pb2, health_pb2_grpc
+
+from etcd_pinwheel import AsyncServiceChannel, InvalidArgument, NoInstances, ServiceChannel
+from etcd_pinwheel.client.recipes.discovery.instance import Instance
+from tests.support.effort import scaled
+from tests.support.waiting import eventually_async
+
+WAIT_SECONDS = 30.0
+METHOD = "/test/peer"
+READY = grpc.ChannelConnectivity.READY
+
+both_apis = pytest.mark.parametrize("is_async", [False, True], ids=["sync", "async"])
+
+
+@pytest.fixture
+def serve():
+    """Start a server whose response is the caller's address, and return its ports."""
+    servers = []
+
+    def start(ports, respond=lambda _, context: context.peer().encode(), is_healthy=True):
+        methods = {"peer": grpc.unary_unary_rpc_method_handler(respond)}
+        handler = grpc.method_handlers_generic_handler("test", methods)
+        server = grpc.server(ThreadPoolExecutor(2, "server"), [handler])
+        servicer = health.HealthServicer()
+        if not is_healthy:
+            servicer.set("", health_pb2.HealthCheckResponse.NOT_SERVING)
+        health_pb2_grpc.add_HealthServicer_to_server(servicer, server)
+        ports = [server.add_insecure_port(f"127.0.0.1:{port}") for port in ports]
+        server.start()
+        servers.append(server)
+        return ports
+
+    yield start
+    for server in servers:
+        server.stop(None).wait()
+
+
+@pytest.fixture
+def dead_port():
+    """Return a port that refuses connections, or that accepts them and never responds."""
+    with ExitStack() as stack:
+
+        def reserve(is_silent=False):
+            listener = stack.enter_context(socket.socket())
+            listener.bind(("127.0.0.1", 0))
+            port = listener.getsockname()[1]
+            if is_silent:
+                listener.listen()
+            else:
+                listener.close()
+            return port
+
+        yield reserve
+
+
+class Caller(AsyncExitStack):
+    """A channel of either kind, whose instances the test sets directly."""
+
+    def __init__(self, is_async, ports, config=None):
+        super().__init__()
+        self._is_async, self._ports = is_async, ports
+        self._options = [("grpc.initial_reconnect_backoff_ms", 100)]
+        if config:
+            self._options.append(("grpc.service_config", json.dumps(config)))
+
+    async def __aenter__(self):
+        def subscribe(listener, _):
+            self._listener = listener
+            listener(instances_at(self._ports))
+            return SimpleNamespace(stop=lambda: None)
+
+        async def subscribe_async(listener, _):
+            self._listener = listener
+            await listener(instances_at(self._ports))
+
+        if self._is_async:
+            channel = AsyncServiceChannel(subscribe_async, "test", None, self._options)
+            self.channel = await self.enter_async_context(channel)
+        else:
+            self.channel = self.enter_context(
+                ServiceChannel(subscribe, "test", None, self._options)
+            )
+        self._method = self.channel.unary_unary(METHOD)
+        return self
+
+    async def change_to(self, ports):
+        updated = self._listener(instances_at(ports))
+        if self._is_async:
+            await updated
+
+    async def call(self, seconds=WAIT_SECONDS, **kwargs):
+        if self._is_async:
+            return await self._method(b"", timeout=seconds, **kwargs)
+        return await asyncio.to_thread(self._method, b"", seconds, **kwargs)
+
+
+def instances_at(ports):
+    return [Instance(str(port), f"127.0.0.1:{port}") for port in ports]
+
+
+def sockets_to(ports):
+    """Return the remote and the local port of each connection to these ports."""
+    gc.collect()  # in older grpcio, a finished async call holds its connection until then
+    sockets = psutil.Process().net_connections("tcp")
+    return [(s.raddr.port, s.laddr.port) for s in sockets if s.raddr and s.raddr.port in ports]
+
+
+async def connections(ports, count):
+    await eventually_async(lambda: len(sockets_to(ports)) == count)
+
+
+@both_apis
+@pytest.mark.scaled
+async def test_a_change_opens_or_closes_only_that_connection(is_async, serve):
+    count = scaled(20, 200)
+    ports = serve([0] * (count + 5))
+    async with Caller(is_async, ports[:count]) as caller:
+
+        async def has_connected_to(wanted):
+            await caller.call()  # retires the combined channel, if a slow start has opened it
+            return sorted(port for port, _ in sockets_to(ports)) == sorted(wanted)
+
+        async def settle(wanted):
+            """Return the connections, once calls have used each of them."""
+            await eventually_async(lambda: has_connected_to(wanted))
+            found = dict(sockets_to(ports))
+            unused = set(found.values())
+            async with asyncio.timeout(WAIT_SECONDS):
+                while unused:
+                    unused.discard(int((await caller.call()).rpartition(b":")[2]))
+            return found.items()
+
+        first = await settle(ports[:count])
+        await caller.change_to(ports[: count + 1])
+        joined = await settle(ports[: count + 1])
+        assert first < joined
+        await caller.change_to(ports[1 : count + 1])
+        left = await settle(ports[1 : count + 1])
+        assert left < joined
+        for start in range(2, 6):  # with no call in between
+            await caller.change_to(ports[start : count + start])
+        assert len(left & await settle(ports[5:])) == count - 4
+    await connections(ports, 0)
+    with pytest.raises(InvalidArgument, match="closed"):
+        await caller.call()
+
+
+@both_apis
+async def test_no_call_goes_to_a_dead_or_silent_instance(is_async, serve, dead_port):
+    ports = [dead_port(), dead_port(is_silent=True), *serve([0])]
+    async with Caller(is_async, ports) as caller:
+        for _ in range(10):
+            assert await caller.call()
+
+
+@both_apis
+async def test_wait_for_ready_waits_for_any_instance(is_async, serve, dead_port):
+    ports = [dead_port() for _ in range(5)]
+    async with Caller(is_async, ports) as caller:
+        with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+            await caller.call()
+        calls = asyncio.gather(*(caller.call(wait_for_ready=True) for _ in range(3)))
+        assert not (await asyncio.wait([calls], timeout=0.1))[0]
+        serve(ports[2:3])
+        (temporary,) = set(await calls)
+
+        async def uses_another_connection():
+            return await caller.call() != temporary
+
+        await eventually_async(uses_another_connection)
+        await connections(ports, 1)
+
+
+@both_apis
+async def test_a_call_to_silent_instances_times_out(is_async, dead_port):
+    async with Caller(is_async, [dead_port(is_silent=True) for _ in range(2)]) as caller:
+        with pytest.raises(grpc.RpcError, match="DEADLINE_EXCEEDED"):
+            await caller.call(0.05)
+
+
+@both_apis
+async def test_health_checks_of_a_service_config_apply(is_async, serve):
+    ports = serve([0], lambda *_: b"sick", is_healthy=False) + serve([0], lambda *_: b"well")
+    async with Caller(is_async, ports, {"healthCheckConfig": {"serviceName": ""}}) as caller:
+        assert {await caller.call() for _ in range(20)} == {b"well"}
+
+
+@both_apis
+async def test_the_policy_of_a_service_config_applies(is_async, serve):
+    config = {"loadBalancingConfig": [{"pick_first": {}}]}
+    async with Caller(is_async, serve([0] * 3), config) as caller:
+        assert len({await caller.call() for _ in range(20)}) == 1
+
+
+async def test_intercepted_futures_leave_no_thread_or_socket_behind(serve):
+    seen = []
+
+    class Recorder(grpc.UnaryUnaryClientInterceptor):
+        def intercept_unary_unary(self, continuation, details, request):
+            seen.append(details.method)
+            return continuation(details, request)
+
+    ports = serve([0] * 3)
+    before = set(threading.enumerate())
+    async with Caller(False, ports) as caller:
+        method = grpc.intercept_channel(caller.channel, Recorder()).unary_unary(METHOD)
+        futures = [method.future(b"", timeout=WAIT_SECONDS) for _ in range(9)]
+        await caller.change_to([])
+    assert all(future.result() for future in futures)
+    assert seen == [METHOD] * 9
+    await connections(ports, 0)
+    await eventually_async(
+        lambda: all(each.name.startswith("server") for each in set(threading.enumerate()) - before)
+    )
+
+
+async def test_the_state_is_that_of_the_best_connection(serve, dead_port):
+    dead, live = [dead_port(), dead_port()], serve([0, 0])
+    async with Caller(True, dead) as caller, asyncio.timeout(WAIT_SECONDS):
+        channel = caller.channel
+        await eventually_async(lambda: channel.get_state().name == "TRANSIENT_FAILURE")
+        ready = asyncio.create_task(channel.channel_ready())
+        await caller.change_to(dead + live)
+        await ready
+        assert {channel.get_state() for _ in range(4)} == {READY}
+        await connections(live, 2)
+        changed = asyncio.create_task(channel.wait_for_state_change(READY))
+        await caller.change_to(live[:1])
+        await connections(live, 1)
+        assert not changed.done()
+        await caller.change_to([])
+        await changed
+        with pytest.raises(NoInstances):
+            channel.get_state()
