@@ -31,6 +31,11 @@ def running() -> object:
     return asyncio.current_task(get_running_loop()) or object()
 
 
+def can_wait() -> bool:
+    """Return whether the caller may wait for other tasks, which it always may."""
+    return True
+
+
 class Condition:
     """A condition variable for one event loop. Tasks run one at a time, so it needs no lock."""
 

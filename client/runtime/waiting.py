@@ -10,6 +10,7 @@ import math
 import sys
 import threading
 import time
+from _thread import get_ident
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
@@ -54,6 +55,16 @@ def await_latch(latch: Latch, seconds: float) -> bool:
 def running() -> object:
     """Return the current thread."""
     return threading.current_thread()
+
+
+def can_wait() -> bool:
+    """Return whether the caller may take the client's locks and wait for other threads.
+
+    It may not in a re-entrant call (reentrancy.py) or during interpreter shutdown.
+    """
+    if sys.is_finalizing() or reentrancy.here.depth:
+        return False
+    return not reentrancy.is_reentrant(get_ident(), 1)
 
 
 def _acquire(lock: Any, seconds: float) -> bool:

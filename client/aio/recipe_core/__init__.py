@@ -18,6 +18,7 @@ from ...core.shared_state import SharedState
 from ...endpoints import active_isolation
 from ...errors import ClientClosed
 from ...interceptors.caller import Caller
+from ...interceptors.options import CallOptions
 from ...metadata import Metadata
 from ...runtime.async_background import Background, Work
 from ...runtime.flow import Flow
@@ -35,6 +36,10 @@ class CallSettings(Protocol):
 
     @property
     def observer(self) -> Observer: ...
+    @property
+    def options(self) -> CallOptions: ...
+    @property
+    def has_interceptors(self) -> bool: ...
     @property
     def timeout_seconds(self) -> float: ...
     def full_key(self, key: bytes) -> bytes: ...

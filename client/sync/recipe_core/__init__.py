@@ -19,6 +19,7 @@ from ...core.shared_state import SharedState
 from ...endpoints import active_isolation
 from ...errors import ClientClosed
 from ...interceptors.caller import Caller
+from ...interceptors.options import CallOptions
 from ...metadata import Metadata
 from ...runtime.background import Background, Work
 from ...runtime.flow import Flow
@@ -36,6 +37,10 @@ class CallSettings(Protocol):
 
     @property
     def observer(self) -> Observer: ...
+    @property
+    def options(self) -> CallOptions: ...
+    @property
+    def has_interceptors(self) -> bool: ...
     @property
     def timeout_seconds(self) -> float: ...
     def full_key(self, key: bytes) -> bytes: ...
