@@ -10,7 +10,7 @@ from __future__ import annotations
 from random import Random
 from typing import Final, Literal, TypeAlias, get_args
 
-from ..errors import InvalidArgument
+from ..errors import InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, LeaseLike, to_bytes
 from ..results import KeyValue, RangeResult, TxnResult
 from .compare import Compare, mod_revision
@@ -38,6 +38,11 @@ MAX_DELAY_FACTOR: Final = 4.0
 MAX_DELAY_SECONDS: Final = 0.5
 """An absolute cap on the delay, because the previous attempt may have spanned an outage."""
 
+COMMIT_SAMPLES: Final = 4
+"""The number of recent commits that predict the duration of the next."""
+MAX_MARGIN_FRACTION: Final = 0.1
+"""The share of its timeout that a call gives up for a commit that only might be too slow."""
+
 
 def check_isolation(value: object) -> None:
     """Raise InvalidArgument unless the value is an isolation level."""
@@ -59,6 +64,35 @@ def pause_seconds(random: Random, run_seconds: float) -> float:
     return random.uniform(0.0, min(MAX_DELAY_FACTOR * run_seconds, MAX_DELAY_SECONDS))
 
 
+def timed_out(attempts: int) -> WaitTimedOut:
+    """Return the error of a call that ran out of time between two commits."""
+    return WaitTimedOut(f"transaction timed out after {attempts} attempt(s); nothing was written")
+
+
+class CommitTimes:
+    """The durations of a client's recent commits. Threads may share it without a lock."""
+
+    def __init__(self) -> None:
+        self._recent: tuple[float, ...] = ()
+
+    def add(self, seconds: float) -> None:
+        self._recent = (seconds, *self._recent[: COMMIT_SAMPLES - 1])
+
+    def needed(self, timeout: float, *, is_retry: bool) -> float:
+        """Return the seconds that a call must have left to start a commit.
+
+        A commit that the deadline cuts off has an unknown outcome. Too high an estimate fails a
+        call that would have succeeded, and a single duration may include an outage or the creation
+        of a marker. Only a retry is sure to follow a commit that shows the cluster's current speed.
+        """
+        recent, limit = self._recent, MAX_MARGIN_FRACTION * timeout
+        if not recent:
+            return 0.0
+        if not is_retry:
+            return min(*recent, limit)
+        return max(min(recent) if len(recent) > 1 else 0.0, min(2 * max(recent), limit))
+
+
 class StmAttempt:
     """The read set and write set of one attempt."""
 
@@ -67,12 +101,23 @@ class StmAttempt:
         self._reads: dict[bytes, KeyValue | None] = {}
         self._writes: dict[bytes, tuple[bytes | None, Op]] = {}
         self._revision = 0
-        """The store revision at the first read."""
+
+    @property
+    def revision(self) -> int:
+        """The store revision at the first read, or 0 before it."""
+        return self._revision
 
     @property
     def read_revision(self) -> int:
         """The revision to read at, or 0 for the latest."""
         return self._revision if self._isolation.startswith("serializable") else 0
+
+    @property
+    def needs_commit(self) -> bool:
+        """Whether there are writes, or reads of several revisions to validate."""
+        return bool(self._writes) or (
+            self._isolation == "repeatable_reads" and len(self._reads) > 1
+        )
 
     def is_known(self, key: bytes) -> bool:
         """Return whether this attempt has already read or written the key."""
@@ -105,13 +150,25 @@ class StmAttempt:
         name = to_bytes(key)
         self._writes[name] = None, delete(name)
 
+    def amend(self, key: bytes, value: bytes | None) -> None:
+        """Change the value of a buffered put."""
+        request = self._writes[key][1].to_pb().request_put
+        self.put(key, value or b"", request.lease or None, request.ignore_lease)
+
+    def replaced_keys(self) -> dict[bytes, int]:
+        """Return the keys that the commit both checks and writes, with their create revisions."""
+        if self._isolation == "read_committed":
+            return {}
+        reads = self._reads.items()
+        return {key: kv.create_revision if kv else 0 for key, kv in reads if key in self._writes}
+
     def commit(self) -> Txn | None:
         """Build the commit transaction, or return None if no commit is necessary.
 
         On a conflict, the transaction reads the same keys again. A read-only attempt that saw a
         single revision needs no validation.
         """
-        if not self._writes and (self._isolation != "repeatable_reads" or len(self._reads) < 2):
+        if not self.needs_commit:
             return None
         txn = Txn().when(*self._conditions()).then(*(op for _, op in self._writes.values()))
         return txn.otherwise(*map(get, self._reads))
@@ -122,6 +179,30 @@ class StmAttempt:
         for key, found in zip(self._reads, result.responses, strict=True):
             assert isinstance(found, RangeResult)
             following.record(key, found)
+        return following
+
+    def applied(self, result: TxnResult) -> StmAttempt:
+        """Return an attempt that has read the same keys just after this one's commit."""
+        following = StmAttempt(self._isolation)
+        following._revision = revision = result.revision
+        for key, old in self._reads.items():
+            new = old
+            if key in self._writes:
+                value, op = self._writes[key]
+                request = op.to_pb().request_put
+                lease = self.lease_of(key) if request.ignore_lease else request.lease
+                created, version = (old.create_revision, old.version) if old else (revision, 0)
+                new = KeyValue(key, value or b"", created, revision, version + 1, lease)
+                new = None if value is None else new
+            following._reads[key] = new
+        return following
+
+    def rebased(self, latest: StmAttempt | None) -> StmAttempt:
+        """Return the next attempt, prefilled with what a newer one knows about this one's keys."""
+        following = StmAttempt(self._isolation)
+        if latest is not None:
+            following._revision = latest._revision
+            following._reads = {key: kv for key, kv in latest._reads.items() if key in self._reads}
         return following
 
     def _conditions(self) -> list[Compare]:

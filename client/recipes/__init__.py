@@ -11,7 +11,7 @@ Job queues             job_keys, job_rules,        job_queue, job_claim, job_sea
                        job_bid, job_outlook,       job_loss
                        job_contention
 Barriers, parties      lock_queue                  barrier, party
-Atomic updates         (operations/stm)            transaction
+Atomic updates         (operations/stm)            transaction, turns
 Watch caches           mirroring                   mirror, live_view
 Cluster mirrors        mirroring                   mirror_maker, mirror_copy, mirror_stop
 Service discovery      discovery                   services, registration, presence

@@ -5,21 +5,33 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
+from typing import Final, TypeVar, cast
 
 from ....base import environment
 from ...arguments import INT64_MIN, Duration, Ttl, whole_number
 from ...error_handler.retry_modes import Retry
-from ...errors import Compacted, EtcdError, InvalidArgument, LeaseNotFound, Refused, WaitTimedOut
+from ...errors import (
+    Compacted,
+    EtcdError,
+    InvalidArgument,
+    LeaseNotFound,
+    Refused,
+    TimedOut,
+    WaitTimedOut,
+)
 from ...keys import KeyLike, LeaseLike, to_bytes
 from ...operations.lease import grant_until_known, revoke, to_ttl
-from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds
+from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds, timed_out
 from ...runtime.waiting import call, check_callback, sleep
 from ..kv import KV
 from ..recipe_core import RecipeCore, core_of, kv_of
+from .turns import Addition, Turn
 
 T = TypeVar("T")
 New = TypeVar("New", bound=KeyLike | None)
+
+SLOW_FUNCTION_SECONDS: Final = 0.01
+"""A function that takes longer than this, apart from its reads, keeps no other caller waiting."""
 
 
 class Transaction:
@@ -31,6 +43,8 @@ class Transaction:
         self._deadline = deadline
         self._is_compacted = False
         """Whether the transaction's read revision has been compacted."""
+        self._has_timed_out = False
+        self._read_seconds = 0.0
 
     def get(self, key: KeyLike) -> bytes | None:
         """Read a key, including this transaction's own uncommitted writes.
@@ -43,12 +57,17 @@ class Transaction:
         """
         name, attempt = to_bytes(key), self._attempt
         if not attempt.is_known(name):
-            left = core_of(self._kv).caller.left(self._deadline)
+            caller = core_of(self._kv).caller
+            began, left = caller.now(), caller.left(self._deadline)
             try:
                 found = self._kv.range(name, revision=attempt.read_revision, timeout=left)
             except Compacted:
                 self._is_compacted = True
                 raise
+            except TimedOut:
+                self._has_timed_out = True
+                raise
+            self._read_seconds += caller.now() - began
             attempt.record(name, found)
         return attempt.value(name)
 
@@ -98,40 +117,69 @@ def _transact(
     isolation: Isolation,
     retry: Retry,
     timeout: Duration | None,
+    addition: Addition | None = None,
+    prepare: Callable[[StmAttempt], object] | None = None,
 ) -> T:
-    """Run a function and commit its writes, retrying until its reads do not conflict."""
+    """Run a function and commit its writes, retrying until its reads do not conflict.
+
+    ``prepare`` completes the writes of an attempt that is about to be committed.
+    """
     caller = core_of(kv).caller
     deadline = caller.deadline(timeout)
-    attempt, attempts = StmAttempt(isolation), 1
-    while True:
-        began = caller.now()
-        transaction = Transaction(kv, attempt, deadline)
-        try:
-            result: T = call(function, transaction)
-            if (txn := attempt.commit()) is None:
+    attempt, turn = StmAttempt(isolation), Turn(kv, deadline, addition)
+    try:
+        while True:
+            began = caller.now()
+            transaction = Transaction(kv, attempt, deadline)
+            try:
+                turn.begin_run()
+                result: T = call(function, transaction)
+            except Compacted:
+                if not transaction._is_compacted:  # raised by another call inside the function
+                    raise
+                attempt = _back_off(turn, isolation, caller.now() - began)
+                continue
+            except TimedOut as error:
+                if transaction._has_timed_out and turn.attempts > 1:
+                    raise timed_out(turn.attempts) from error  # conflicts used up the time
+                raise
+            seconds = caller.now() - began
+            turn.end_run(seconds)
+            if not attempt.needs_commit:
                 return result
-            if caller.now() >= deadline:  # a commit sent now would have an unknown outcome
-                raise _timed_out(attempts)
-            response = kv.commit(txn, retry=retry, timeout=caller.left(deadline))
+            is_slow = seconds - transaction._read_seconds > SLOW_FUNCTION_SECONDS
+            following = turn.take(attempt)
+            if turn.result is not None:
+                return cast("T", turn.result)
+            if following is not None:
+                turn.retry_after(0.0)
+                attempt = following
+                if is_slow:
+                    turn.leave()
+                continue
+            if prepare is not None:
+                prepare(attempt)
+            sent = caller.now()
+            response = turn.commit(attempt, retry)
             if response.succeeded:
                 return result
-            attempt = attempt.again(response)
-        except Compacted:
-            if not transaction._is_compacted:  # raised by another call inside the function
-                raise
-            attempt = StmAttempt(isolation)
-        now = caller.now()
-        delay = pause_seconds(environment.current().random, now - began)
-        if now + delay >= deadline:
-            raise _timed_out(attempts)
-        if delay:
-            sleep(delay)
-            attempt = StmAttempt(isolation)  # values read by the failed commit may now be stale
-        attempts += 1
+            if is_slow:
+                turn.leave()
+            seconds += caller.now() - sent
+            attempt = _back_off(turn, isolation, seconds, attempt.again(response))
+    finally:
+        turn.leave()
 
 
-def _timed_out(attempts: int) -> WaitTimedOut:
-    return WaitTimedOut(f"transaction timed out after {attempts} attempt(s); nothing was written")
+def _back_off(
+    turn: Turn, isolation: Isolation, run_seconds: float, prefilled: StmAttempt | None = None
+) -> StmAttempt:
+    """Wait before the next attempt, and return it."""
+    delay = pause_seconds(environment.current().random, run_seconds)
+    turn.retry_after(delay)
+    if delay:
+        sleep(delay)  # the values that the failed commit read may then be stale
+    return StmAttempt(isolation) if delay or prefilled is None else prefilled
 
 
 def update(
@@ -142,13 +190,15 @@ def update(
     retry: Retry,
     timeout: Duration | None,
     ttl: Ttl | None = None,
+    addition: Addition | None = None,
 ) -> New:
     """Implement :meth:`Client.update`."""
     check_callback("function", function)
     if ttl is not None:
         if lease is not None:
             raise InvalidArgument("pass either ttl or lease, not both")
-        return _UpdateWithTtl(kv, to_bytes(key), to_ttl(ttl), timeout).run(function, retry)
+        expiring = _UpdateWithTtl(kv, to_bytes(key), to_ttl(ttl), timeout, addition)
+        return expiring.run(function, retry)
 
     def change(transaction: Transaction) -> New:
         old = transaction.get(key)
@@ -160,19 +210,27 @@ def update(
             transaction.delete(key)
         return new
 
-    return _transact(kv, change, "serializable_snapshot", retry, timeout)
+    return _transact(kv, change, "serializable_snapshot", retry, timeout, addition)
 
 
 class _UpdateWithTtl:
     """One update that attaches a new lease to its key, unless the key already has a lease.
 
-    The lease is granted only when an attempt needs it, and later attempts reuse it. It is revoked
+    The lease is granted only when a commit needs it, and later attempts reuse it. It is revoked
     if the update is known not to have attached it. Otherwise it is left to expire, because revoking
     it could delete the key along with the updates of other clients.
     """
 
-    def __init__(self, kv: KV, key: bytes, ttl_seconds: int, timeout: Duration | None) -> None:
+    def __init__(
+        self,
+        kv: KV,
+        key: bytes,
+        ttl_seconds: int,
+        timeout: Duration | None,
+        addition: Addition | None,
+    ) -> None:
         self._kv = kv
+        self._addition = addition
         self._key = key
         self._ttl_seconds = ttl_seconds
         self._deadline = core_of(kv).caller.deadline(timeout)
@@ -207,24 +265,29 @@ class _UpdateWithTtl:
             if new is None:
                 if old is not None:
                     transaction.delete(self._key)
-            elif present:
-                transaction.put(self._key, new, ignore_lease=True)
             else:
-                transaction.put(self._key, new, lease=self._lease())
-                self._is_attaching = True
+                transaction.put(self._key, new, ignore_lease=True)
             return new
 
         while True:
             left = caller.left(self._deadline)
             try:
-                return _transact(kv, change, "serializable_snapshot", retry, left)
+                return _transact(
+                    kv, change, "serializable_snapshot", retry, left, self._addition, self._attach
+                )
             except LeaseNotFound:
                 if not self._is_attaching:  # raised by the application's function
                     raise
             self._lease_id, self._is_attaching = 0, False  # it expired before the commit
             if caller.now() >= self._deadline:
-                raise _timed_out(attempts)
+                raise timed_out(attempts)
             attempts += 1
+
+    def _attach(self, attempt: StmAttempt) -> None:
+        new = attempt.value(self._key)
+        if new is not None and not attempt.lease_of(self._key):
+            attempt.put(self._key, new, self._lease(), ignore_lease=False)
+            self._is_attaching = True
 
     def _lease(self) -> int:
         if not self._lease_id:
@@ -263,6 +326,8 @@ class SharedCounter:
     def add(self, amount: int = 1, *, timeout: Duration | None = None) -> int:
         """Add to the counter exactly once.
 
+        Concurrent calls of one client can share a commit, and each still gets its own result.
+
         Args:
             amount: The integer to add, which may be negative.
             timeout: Seconds for all attempts together. None uses the client's ``timeout``.
@@ -279,8 +344,10 @@ class SharedCounter:
         def change(old: bytes | None) -> bytes:
             return b"%d" % ((self._number(old) if old else 0) + added)
 
-        ttl = self._ttl_seconds
-        return int(update(self._kv, self.key, change, None, "exactly_once", timeout, ttl))
+        key, ttl = to_bytes(self.key), self._ttl_seconds
+        addition = Addition(key, ttl, change)
+        new = update(self._kv, key, change, None, "exactly_once", timeout, ttl, addition)
+        return int(new)
 
     def _number(self, value: bytes) -> int:
         try:

@@ -112,6 +112,37 @@ def test_a_child_exits_although_a_lock_was_held_at_the_fork(server: LocalMember)
     assert run(LOCKED, server.endpoint) == "7\n"
 
 
+IN_A_TURN = """
+    import os, sys
+    from etcd_pinwheel import Client
+    from etcd_pinwheel.client.sync.recipes.turns import _Lines
+
+    client = Client([sys.argv[1]])
+    children = []
+
+    def fork_in_rerun(old):
+        if old is None:
+            client.put("n", "1")
+        elif not children:
+            lock = client._core.shared.singletons[_Lines].lock
+            lock.__enter__()
+            children.append(os.fork())
+            if not children[0]:
+                print(client.counter("n").add(10), flush=True)
+                sys.exit(7)
+            lock.__exit__(None, None, None)
+            print(os.waitstatus_to_exitcode(os.waitpid(children[0], 0)[1]))
+        return (old or b"") + b"0"
+
+    with client:
+        print(client.update("n", fork_in_rerun))
+"""
+
+
+def test_a_child_does_not_wait_for_the_turn_of_its_parent(server: LocalMember) -> None:
+    assert run(IN_A_TURN, server.endpoint) == "11\n7\nb'110'\n"
+
+
 FORKED_IN_C = """
     import os, sys
     from etcd_pinwheel import Client, ClientForked

@@ -12,6 +12,8 @@ import pytest
 
 from etcd_pinwheel import RangeResult, Txn, TxnResult, WaitTimedOut, mod_revision, put
 from etcd_pinwheel.client.aio.recipes import transaction
+from etcd_pinwheel.client.core.shared_state import SharedState
+from etcd_pinwheel.client.interceptors.options import CallOptions
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, RangeRequest
 from etcd_pinwheel.server_stub.apply.ranges import read_range
 from tests.support.client.unreliable_store import UnreliableStore
@@ -49,10 +51,18 @@ class Server:
 class KV:
     """A minimal client for transactions. It doubles as its core and its caller."""
 
+    has_interceptors = is_forked = False
+    history_epoch = 0
+    options = CallOptions(timeout=5.0)
+
     def __init__(self, server: Server, way_seconds: float = WAY_SECONDS) -> None:
         self._core = self.caller = self
+        self.shared = SharedState()
         self._server = server
         self._way_seconds = way_seconds
+
+    def full_key(self, key: bytes) -> bytes:
+        return key
 
     def now(self) -> float:
         return asyncio.get_running_loop().time()

@@ -1,0 +1,378 @@
+"""The turns that the callers of one client take to commit atomic updates of the same key.
+
+Every call reads and runs its function without waiting. It asks for a turn only once it has a write,
+because of all commits that are based on one state of a key, at most one can succeed.
+
+Rule 1: turns only save work. The conditions of each commit keep it safe, so a call may go ahead
+without a turn, and a turn may be taken from its holder at any time.
+Rule 2: a call waits for at most one key, and holds no turn meanwhile, so waits form no cycle.
+Rule 3: values and commits are shared only by calls that etcd and the application cannot tell apart.
+Rule 4: a merged commit belongs to none of its calls, so it outlasts their cancellations.
+"""
+
+from __future__ import annotations
+
+from bisect import insort
+from collections.abc import Callable, Hashable
+from contextlib import suppress
+from contextvars import Context, copy_context
+from copy import copy
+from functools import partial
+from math import frexp, inf
+from typing import Final, NamedTuple
+
+from ....protos.errors import Code
+from ....protos.rpcs import KV_TXN
+from ...error_handler.retry_modes import Retry
+from ...errors import ClientClosed, EtcdError, LeaseNotFound, TimedOut
+from ...operations.stm import CommitTimes, StmAttempt, timed_out
+from ...results import TxnResult
+from ...runtime.async_waiting import Condition, Event, can_wait, running, shielded
+from ...runtime.contexts import variables_of
+from ...runtime.flow import DEADLINE_TEXT
+from ..kv import AsyncKV
+from ..recipe_core import core_of
+
+STALL_SECONDS: Final = 0.25
+"""How much longer than its previous run a holder's function may take before it loses the turn."""
+MAX_WAIT_SECONDS: Final = 5.0
+"""The limit of one wait, and of how long calls with earlier deadlines can overtake a waiter."""
+
+
+class Addition(NamedTuple):
+    """A call of ``add``, which can share a commit with others."""
+
+    key: bytes
+    ttl_seconds: int | None
+    apply: Callable[[bytes | None], bytes]
+
+
+class _Line:
+    """The calls that want to write one key. It exists only while there are any."""
+
+    def __init__(self, name: Hashable) -> None:
+        self.name = name
+        self.holder: AsyncTurn | None = None
+        self.waiting: list[AsyncTurn] = []
+        """By rank. The calls of a merged commit stay here, in case it conflicts."""
+        self.latest: StmAttempt | None = None
+        """The keys as the last commit left or found them."""
+        self.latest_identity: Hashable = None
+
+    def first(self) -> AsyncTurn | None:
+        """Return the call whose turn is next. It alone checks whether the holder has stalled."""
+        return next((each for each in self.waiting if not each._merged), None)
+
+    def wake_first(self) -> None:
+        if first := self.first():
+            first._wake()
+
+
+class _MergedCommit:
+    """One commit for the additions of a holder and of its passengers."""
+
+    def __init__(self, line: _Line, passengers: dict[AsyncTurn, bytes]) -> None:
+        self.line = line
+        self.passengers = passengers
+        """The counter's value after each one's addition."""
+        self.ended = Event()
+        self.outcome: TxnResult | Exception | None = None
+
+
+class _Lines:
+    """The lines of a client with all its namespaces and views."""
+
+    def __init__(self) -> None:
+        self.lock = Condition()
+        self.by_name: dict[Hashable, _Line] = {}
+        self.commit_times = CommitTimes()
+
+
+class AsyncTurn:
+    """The place of one call among the others of its client. The call must end with ``leave``."""
+
+    def __init__(self, kv: AsyncKV, deadline: float, addition: Addition | None) -> None:
+        self._kv = kv
+        self._core = core = core_of(kv)
+        caller, singletons = core.caller, core.shared.singletons
+        self._now = caller.now
+        if _Lines not in singletons:
+            singletons.setdefault(_Lines, _Lines())  # two threads both use the first
+        self._lines: _Lines = singletons[_Lines]
+        self._can_wait = can_wait()
+        self._owner = running() if self._can_wait else None
+        self._deadline = deadline
+        self._timeout = timeout = deadline - self._now()
+        self._rank = min(deadline, self._now() + MAX_WAIT_SECONDS)
+        self._addition = addition
+        self._identity: Hashable = object()
+        if not caller.has_interceptors:  # they may take an identity from anywhere, or edit values
+            options = caller.options
+            self._identity = (
+                caller.full_key(b""),
+                options.metadata,
+                id(options.retry_policy),
+                options.endpoint_timeout,
+                core.history_epoch,
+            )
+        # The timeout paces the retries of a commit, so it must be similar. No boundary is at 2^n s.
+        pace = timeout if timeout == inf else frexp(timeout * 1.1)[1]
+        self._group = addition and (self._identity, addition.ttl_seconds, pace)
+        self._held: list[_Line] = []
+        self._woken: Event | None = None
+        self._run_seconds = 0.0
+        self._overdue_at = inf
+        self._merged: _MergedCommit | None = None
+        """The commit of another call that includes this one's addition."""
+        self.attempts = 1
+        self.result: bytes | None = None
+        """The counter's value, once another call's commit has applied this one's addition."""
+
+    # Deadlines
+
+    def retry_after(self, delay: float) -> None:
+        """Count another attempt. Raise WaitTimedOut if the delay leaves no time for its commit."""
+        if not self._has_time(delay, is_retry=True):
+            raise timed_out(self.attempts)
+        self.attempts += 1
+
+    def _check_time(self) -> None:
+        if not self._has_time(is_retry=self.attempts > 1):
+            raise timed_out(self.attempts)
+
+    def _has_time(self, delay: float = 0.0, *, is_retry: bool) -> bool:
+        needed = self._lines.commit_times.needed(self._timeout, is_retry=is_retry)
+        return self._now() + delay + needed < self._deadline
+
+    def begin_run(self) -> None:
+        """Note that the function is about to run, which may take any time."""
+        self._overdue_at = self._now() + self._run_seconds + STALL_SECONDS
+
+    def end_run(self, seconds: float) -> None:
+        """Note how long the function and its reads took."""
+        self._run_seconds, self._overdue_at = seconds, inf
+
+    # Turns
+
+    async def take(self, attempt: StmAttempt) -> StmAttempt | None:
+        """Wait until an attempt may be committed, or until :attr:`result` is set.
+
+        Returns:
+            The attempt to run instead, if a commit has outdated this one meanwhile.
+
+        Raises:
+            WaitTimedOut: Too little time is left for a commit.
+        """
+        self._check_time()
+        caller = self._core.caller
+        # An interceptor may map one name to several keys, which their creation tells apart
+        names: list[Hashable] = [
+            (caller.full_key(key), created if caller.has_interceptors else 0)
+            for key, created in attempt.replaced_keys().items()
+        ]
+        if not (names and self._can_wait) or self._core.is_forked:
+            return None
+        return await self._take(names, attempt)
+
+    @shielded
+    async def _take(self, names: list[Hashable], attempt: StmAttempt) -> StmAttempt | None:
+        with self._lines.lock:
+            line = self._hold_or_join(names)
+        if line is None:
+            return None
+        try:
+            return await self._wait(line, attempt)
+        finally:
+            with self._lines.lock:
+                self._merged = None
+                if self in line.waiting:
+                    line.waiting.remove(self)
+                if line.holder is self:
+                    self._hold_free(names)
+                elif line.holder is None:
+                    self._pass_on(line)
+                else:
+                    line.wake_first()
+
+    def _hold_or_join(self, names: list[Hashable]) -> _Line | None:
+        """Hold the free keys, or else join the line of a busy key and return it."""
+        busy = [line for name in names if (line := self._lines.by_name.get(name)) and line.holder]
+        # A call that is nested in the holder's function, or in a signal handler, blocks the holder
+        if not busy or any(line.holder and line.holder._owner is self._owner for line in busy):
+            self._hold_free(names)
+            return None
+        self._release()
+        insort(busy[0].waiting, self, key=lambda turn: turn._rank)
+        return busy[0]
+
+    def _hold_free(self, names: list[Hashable]) -> None:
+        lines = self._lines.by_name
+        for name in names:
+            line = lines.get(name) or lines.setdefault(name, _Line(name))
+            if line.holder is None:
+                self._hold(line)
+
+    def _hold(self, line: _Line) -> None:
+        line.holder = self
+        self._held.append(line)
+
+    async def _wait(self, line: _Line, attempt: StmAttempt) -> StmAttempt | None:
+        """Wait for half of the remaining time. The rest suffices to proceed without a turn."""
+        until = self._now() + min((self._deadline - self._now()) / 2, MAX_WAIT_SECONDS)
+        while True:
+            with self._lines.lock:
+                now = self._now()
+                if merged := self._merged:
+                    if merged.outcome is not None or now >= self._deadline:
+                        _response_of(merged)
+                        self.result = merged.passengers[self]
+                        return None
+                    seconds = self._deadline - now
+                else:
+                    if not self._held and line.holder and now >= line.holder._overdue_at:
+                        self._pass_on(line)
+                    if self._held or now >= until:  # it may have lost the turn again already
+                        return self._proceed(line, attempt)
+                    seconds = min(until - now, STALL_SECONDS if line.first() is self else inf)
+                self._woken = woken = Event()
+            await woken.wait(seconds)
+
+    def _proceed(self, line: _Line, attempt: StmAttempt) -> StmAttempt | None:
+        """End a wait with or without the turn. Return the next attempt if this one is outdated."""
+        if not self._held:
+            line.waiting.remove(self)  # under the same lock, or a merged commit could include it
+        latest = line.latest
+        if latest is None or latest.revision <= attempt.revision:
+            self._check_time()
+            if not self._held:  # the holder is stuck, maybe on a member that new calls avoid
+                self._hold(line)
+            self._overdue_at = inf
+            return None
+        return attempt.rebased(latest if line.latest_identity == self._identity else None)
+
+    def _pass_on(self, line: _Line) -> None:
+        """Give the turn to the first call that can use it."""
+        line.holder = None
+        if following := line.first():
+            line.waiting.remove(following)
+            following._hold(line)
+            following.begin_run()  # its thread may be suspended by a signal handler
+            following._wake()
+            line.wake_first()
+        elif not line.waiting and self._lines.by_name.get(line.name) is line:
+            del self._lines.by_name[line.name]
+
+    def _wake(self) -> None:
+        if self._woken is not None:
+            with suppress(RuntimeError):  # its event loop is closed
+                self._woken.set()
+
+    def _release(self) -> None:
+        while self._held:
+            if (line := self._held.pop()).holder is self:
+                self._pass_on(line)
+
+    def leave(self) -> None:
+        """Pass on the turns that this call holds."""
+        if self._held and not self._core.is_forked:  # a thread of the parent may hold the lock
+            self._leave()
+
+    @shielded
+    def _leave(self) -> None:
+        with self._lines.lock:
+            self._release()
+
+    # Commits
+
+    async def commit(self, attempt: StmAttempt, retry: Retry) -> TxnResult:
+        """Commit an attempt. An addition takes the waiting ones along."""
+        self._check_time()
+        began, response = self._now(), None
+        if self._addition and self._has_waiters():
+            response = await self._commit_merged(attempt, self._addition.key)
+        if response is None:
+            response = await self._commit(attempt, retry, self._deadline)
+        self._lines.commit_times.add(self._now() - began)
+        if self._has_waiters():
+            self._publish(attempt.applied(response) if response else attempt.again(response))
+        return response
+
+    async def _commit(self, attempt: StmAttempt, retry: Retry, deadline: float) -> TxnResult:
+        txn = attempt.commit()
+        assert txn is not None
+        return await self._kv.commit(txn, retry=retry, timeout=self._core.caller.left(deadline))
+
+    def _has_waiters(self) -> bool:
+        return any(line.waiting for line in self._held) and not self._core.is_forked
+
+    @shielded
+    def _publish(self, latest: StmAttempt) -> None:
+        with self._lines.lock:
+            for line in self._held:
+                line.latest, line.latest_identity = latest, self._identity
+
+    @shielded
+    async def _commit_merged(self, attempt: StmAttempt, key: bytes) -> TxnResult | None:
+        with self._lines.lock:
+            line = self._held[-1]
+            merged = _MergedCommit(line, self._passengers(line, attempt.value(key)))
+            for each in merged.passengers:
+                each._merged = merged
+        if not merged.passengers:
+            return None
+        own = attempt.value(key)
+        attempt.amend(key, next(reversed(merged.passengers.values())))
+        try:
+            self._core.in_background(partial(self._send, merged, attempt, copy_context()))
+        except (RuntimeError, ClientClosed):  # no thread can start, so each call commits alone
+            self._settle(merged, None)
+            attempt.amend(key, own)
+            return None
+        await merged.ended.wait(max(self._deadline - self._now(), 0.0))
+        return _response_of(merged)
+
+    def _passengers(self, line: _Line, value: bytes | None) -> dict[AsyncTurn, bytes]:
+        passengers = {}
+        for each in line.waiting:
+            if each._addition and each._group == self._group and not each._merged:
+                with suppress(ValueError):  # it raises the error itself, once it has the turn
+                    if each._has_time(is_retry=True):
+                        value = passengers[each] = each._addition.apply(value)
+        return passengers
+
+    async def _send(self, merged: _MergedCommit, attempt: StmAttempt, context: Context) -> None:
+        """Send a merged commit, for as long as any of its calls may wait for it."""
+        deadline = max(each._deadline for each in (self, *merged.passengers))
+        outcome: TxnResult | Exception = ClientClosed("the client's event loop is shutting down")
+        try:
+            with variables_of(context):  # for traces and logs
+                outcome = await self._commit(attempt, "exactly_once", deadline)
+        except Exception as error:
+            outcome = error.with_traceback(None)  # the cycle would keep the client alive
+        finally:
+            self._settle(merged, outcome)
+
+    def _settle(self, merged: _MergedCommit, outcome: TxnResult | Exception | None) -> None:
+        """Give the passengers their result or error, or return them to the line."""
+        is_final = bool(outcome) and not isinstance(outcome, LeaseNotFound)  # the holder's lease
+        with self._lines.lock:
+            merged.outcome = outcome
+            for each in merged.passengers:
+                if not is_final:
+                    each._merged = None
+                each._wake()
+            if merged.line.holder is None:
+                self._pass_on(merged.line)
+        with suppress(RuntimeError):  # the event loop is closed
+            merged.ended.set()
+
+
+def _response_of(merged: _MergedCommit) -> TxnResult:
+    """Return the response to a merged commit, or raise its error for one of its calls."""
+    outcome = merged.outcome
+    if outcome is None:
+        advice = "the addition may have been applied"
+        raise TimedOut(DEADLINE_TEXT, code=Code.DEADLINE_EXCEEDED, rpc=KV_TXN.path, advice=advice)
+    if isinstance(outcome, Exception):
+        raise copy(outcome) if isinstance(outcome, EtcdError) else outcome
+    return outcome
