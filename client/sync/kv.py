@@ -107,7 +107,8 @@ class KV(Bulk, ConditionalWrites):
         """Read a range of keys.
 
         Pass at most one of ``range_end``, ``prefix`` and ``from_key``. For large ranges, use
-        :meth:`pages`.
+        :meth:`pages`. Sorting and the revision bounds make etcd load the whole range, whatever the
+        ``limit``.
 
         Example::
 
