@@ -48,8 +48,9 @@ class ReadPosition:
     def consume(self, batch: RawBatch) -> WatchBatch:
         """Read the next revision as a whole, after all earlier events have been read."""
         self._run = _Run(max(self.revision, batch.revision), ())
-        kind = Resumption if batch.is_resumption else WatchBatch
-        return kind(batch.revision, tuple(self._convert(batch)))
+        if batch.quiet_after is not None:
+            return Resumption(batch.revision, (), batch.quiet_after)
+        return WatchBatch(batch.revision, tuple(self._convert(batch)))
 
     def next_event(self) -> WatchEvent | None:
         """Return the next converted event, if there is one."""

@@ -62,6 +62,11 @@ class Replay:
         """The revision of the watch's last event if that is known to be a put, or else 0."""
         return self._last_from if self._last_from == self._quiet_from - 1 else 0
 
+    @property
+    def quiet_after(self) -> int:
+        """The revision after which a pending replay verifies that the watch had no event."""
+        return max(self.start, self._quiet_from) - 1
+
     def started_at(self, revision: int) -> None:
         """Record the first revision that the watch covers."""
         self._quiet_from = revision

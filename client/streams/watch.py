@@ -148,8 +148,15 @@ class WatchBatch:
         return not self.events
 
 
+@dataclass(frozen=True, slots=True)
 class Resumption(WatchBatch):
     """The progress notification of a recipe's watch that has resumed, possibly after a restore."""
+
+    quiet_after: int
+    """The watch verifies that it has no event after this revision, up to ``revision`` (replay.py).
+
+    It raises HistoryLost if it finds one, and yields another Resumption if it cannot finish.
+    """
 
 
 @dataclass(frozen=True, slots=True)

@@ -69,7 +69,12 @@ class RawBatch:
     """The response header, which identifies the sending member and its revision."""
     size_bytes: int = field(default=0, compare=False, repr=False)
     """The size of the responses that end with this batch. An event keeps its response in memory."""
-    is_resumption: bool = field(default=False, compare=False, repr=False)
+    quiet_after: int | None = field(default=None, compare=False, repr=False)
+    """Set only if the batch is a :class:`.Resumption`, which describes it."""
+
+    @property
+    def is_resumption(self) -> bool:
+        return self.quiet_after is not None
 
 
 class Watcher:
@@ -218,7 +223,9 @@ class Watcher:
             self.start_revision = self.next_revision = self.next_revision or header.revision + 1
             self.replay.started_at(self.next_revision)
         elif self.notify_resumed and not self.is_unblocking:
-            self._queue.append(RawBatch(self.next_revision - 1, (), header, is_resumption=True))
+            revision = self.next_revision - 1
+            quiet_after = self.replay.quiet_after if self.replay.is_pending else revision
+            self._queue.append(RawBatch(revision, (), header, quiet_after=quiet_after))
         self.watch_id = watch_id
         self.state = WatcherState.LIVE
         self.created = True
@@ -367,7 +374,7 @@ class Watcher:
             self._queue.popleft()
             self._taken = 0
             batch = RawBatch(
-                first.revision, taken, first.header, first.size_bytes, first.is_resumption
+                first.revision, taken, first.header, first.size_bytes, first.quiet_after
             )
         self._buffered -= len(batch.events)
         self.buffered_bytes -= batch.size_bytes

@@ -6,6 +6,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, ItemsView, Iterator, Mapping, Sequence, ValuesView
+from contextlib import suppress
 from functools import partial
 from operator import attrgetter
 from types import MappingProxyType, TracebackType
@@ -13,15 +14,17 @@ from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakKeyDictionary
 
 from ...arguments import Duration, in_seconds, wait_seconds
-from ...errors import InvalidArgument, WaitTimedOut
-from ...keys import text_of
+from ...errors import Compacted, FutureRevision, InvalidArgument, WaitTimedOut
+from ...keys import bytes_of, text_of, to_range
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
 from ...recipes.mirroring.key_dict import TextKey
+from ...recipes.mirroring.slices import slices
 from ...results import KeyValue, RangeResult
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.waiting import call, call_back, check_callback, shielded, undone_by
+from ...streams.watch import Resumption
 from ..recipe_core import RecipeCore, kv_of
 from ..recipe_core.watches import watch_after
 from ..watch import Watch
@@ -154,14 +157,32 @@ class LiveView(Mapping[TextKey, V]):
         """
         seconds = self._core.caller.resolve_timeout(timeout)
         deadline = monotonic() + seconds
+        while True:
+            with suppress(Compacted, FutureRevision):  # the first read is outdated
+                return self._catch_up(seconds, deadline)
+            seconds = self._seconds_until(deadline)
+
+    def _catch_up(self, seconds: float, deadline: float) -> None:
+        """Wait until the cache is as recent as the store is now.
+
+        The cache may not reach that revision if the last writes were deletions or outside the
+        prefix. But if it has every put and the same key count, it also has every deletion.
+        """
         load, known_revision = self._loads, self.revision
-        latest = self._latest(0, seconds)
+        latest = self._kv.range(
+            self._prefix, prefix=self._is_prefix, limit=1, keys_only=True, timeout=seconds
+        )
         if latest.revision < known_revision:  # the read is linearizable, so this is a restore
             self._discard_load(load)
+        needed: dict[int, int] = {}  # the revision with every put, by load
         while True:
-            version = self._version
+            version, load = self._version, self._loads
             if not self._is_load_lost and self._covers(latest):
-                return
+                if self.revision >= needed.get(load, latest.revision):
+                    return
+                if load not in needed:
+                    needed[load] = self._last_put(self.revision, latest.revision, deadline)
+                    continue
             self._next_version(version, deadline)
 
     def _resync(self, seconds: float) -> None:
@@ -180,30 +201,39 @@ class LiveView(Mapping[TextKey, V]):
         return self._lost_load >= self._loads
 
     def _covers(self, latest: RangeResult) -> bool:
-        """Return whether the cache is at least as recent as a result of :meth:`_latest`.
+        """Return whether the cache is as recent as a read of the prefix, if it has all puts."""
+        return self.revision >= latest.revision or self._contents.count == latest.count
 
-        The cache may not reach that revision if the last writes were deletions or outside the
-        prefix. But if it has every put and the same key count, it also has every deletion.
+    def _last_put(self, after: int, revision: int, deadline: float | None = None) -> int:
+        """Return the highest mod_revision of the keys at ``revision``, but at least ``after``.
+
+        This is expensive: etcd 3.7 reads every key from its index, and older releases load every
+        value. Reading one slice at a time bounds the memory that they need.
         """
-        if self.revision >= latest.revision:
-            return True
-        has_puts = not latest.kvs or self.revision >= latest[0].mod_revision
-        return has_puts and self._contents.count == latest.count
+        last = after
+        whole = to_range(self._prefix, None, self._is_prefix, False)
+        with self._condition:
+            keys = list(self._contents.revisions)
+        for start, end in slices(*whole, keys):
+            found = self._kv.range(
+                start,
+                end or None,
+                revision=revision,
+                min_mod_revision=last + 1,  # etcd sorts only the keys that pass, usually none
+                sort_by="mod_revision",
+                order="descend",
+                limit=1,
+                keys_only=True,
+                timeout=None if deadline is None else self._seconds_until(deadline),
+            )
+            last = found[0].mod_revision if found.kvs else last
+        return last
 
-    def _latest(
-        self, revision: int, seconds: float | None = None, *, keys_only: bool = True
-    ) -> RangeResult:
-        """Read the key count and the most recently modified key."""
-        return self._kv.range(
-            self._prefix,
-            prefix=self._is_prefix,
-            revision=revision,
-            limit=1,
-            sort_by="mod_revision",
-            order="descend",
-            keys_only=keys_only,
-            timeout=seconds,
-        )
+    def _seconds_until(self, deadline: float) -> float:
+        """Return the time left for a request of :meth:`sync`. Raises WaitTimedOut."""
+        if (seconds := deadline - monotonic()) <= 0:
+            raise WaitTimedOut(f"timed out waiting for {self!r}")
+        return seconds
 
     @shielded
     def wait_for(
@@ -380,21 +410,34 @@ class LiveView(Mapping[TextKey, V]):
         if batch is None:
             return False
         self._update(lambda now: contents.apply(batch, now))
-        return not batch.is_progress or self._is_still_valid()
+        if not batch.is_progress:
+            return True
+        quiet_after = batch.quiet_after if isinstance(batch, Resumption) else self.revision
+        return self._is_still_valid(quiet_after)
 
-    def _is_still_valid(self) -> bool:
-        """Check the cache against the store at the same revision. A mismatch means a restore."""
-        found, known = self._latest(self.revision, keys_only=False), self._contents.revisions
-        has_same = all(known.get(text_of(kv.key)) == kv.mod_revision for kv in found)
-        # A restored store may reuse a revision for the same key. The watch checks its own events.
-        loaded = self._newest_loaded
-        is_rewritten = loaded is not None and any(
-            kv.mod_revision == loaded.mod_revision
-            and kv.key == loaded.key
-            and kv.value != loaded.value
-            for kv in found
-        )
-        return has_same and len(known) == found.count and not is_rewritten
+    def _is_still_valid(self, quiet_after: int) -> bool:
+        """Check the cache against the store at the same revision. A mismatch means a restore.
+
+        The store must have the same number of keys, the cache's most recent put, and no later put.
+        The watch itself looks for puts after ``quiet_after``.
+        """
+        revision, known = self.revision, self._contents.revisions
+        count = self._kv.count(self._prefix, prefix=self._is_prefix, revision=revision)
+        if count != len(known):
+            return False
+        if not known:
+            return True
+        key = max(known, key=known.__getitem__)
+        newest, loaded = known[key], self._newest_loaded
+        if loaded is not None and known.get(text_of(loaded.key)) == loaded.mod_revision == newest:
+            # A restored store may reuse the revision for the same key
+            key, value = text_of(loaded.key), loaded.value
+        else:
+            value = None  # the watch checks its own events
+        kv = self._kv.get(bytes_of(key), revision=revision)
+        if kv is None or kv.mod_revision != newest or value not in (None, kv.value):
+            return False
+        return quiet_after <= newest or self._last_put(newest, revision) == newest
 
     def _update(self, change: Callable[[float], Any]) -> None:
         """Update the contents and notify waiters."""
