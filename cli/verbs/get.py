@@ -7,6 +7,7 @@ from typing import Any, Final, TypeVar
 
 import click
 
+from ...client.operations.kv import drop_default_order
 from ...protos.etcdserverpb import RangeRequest
 from ..exits import BAD_FEATURE, BadArguments, Failure
 from ..flags import INT64, Verb, completing
@@ -117,7 +118,7 @@ def range_request(
             message = f"--min-{kind}-rev={minimum} must not exceed --max-{kind}-rev={maximum}"
             raise Failure(message, BAD_FEATURE)
     start, end = range_of(words, prefix=prefix, from_key=from_key)
-    return RangeRequest(
+    request = RangeRequest(
         key=start,
         range_end=end,
         limit=limit,
@@ -132,6 +133,7 @@ def range_request(
         min_create_revision=max(min_create_rev, 0),
         max_create_revision=max(max_create_rev, 0),
     )
+    return drop_default_order(request)
 
 
 def _choice(flag: str, word: str, choices: Mapping[str, Choice]) -> Choice | None:

@@ -265,6 +265,17 @@ def range_request(
     if sort_by is not None or order is not None:
         request.sort_target = _choose("sort_by", sort_by or "key", _SORT_TARGETS)
         request.sort_order = _choose("order", order or "ascend", _SORT_ORDERS)
+        drop_default_order(request)
+    return request
+
+
+def drop_default_order(request: RangeRequest) -> RangeRequest:
+    """Remove a sort by ascending key, which is the default order, and return the request.
+
+    etcd before 3.7 would load the whole range to sort it. Go's client removes it too.
+    """
+    if request.sort_target == RangeRequest.KEY and request.sort_order == RangeRequest.ASCEND:
+        request.sort_order = RangeRequest.NONE
     return request
 
 

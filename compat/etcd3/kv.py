@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from ...client.keys import FROM_KEY, prefix_end
+from ...client.operations.kv import drop_default_order
 from ...protos import etcdserverpb as pb
 from . import messages
 from .leases import Lease
@@ -152,7 +153,7 @@ class KeyValueMethods(Session):
         )
 
     def _range(self, key: Text, **options: Any) -> pb.RangeResponse:
-        request = self._build_get_range_request(key, **options)
+        request = drop_default_order(self._build_get_range_request(key, **options))
         response: pb.RangeResponse = self._call_unary(self.kvstub.Range, request)
         return response
 

@@ -139,3 +139,17 @@ def test_any_line_is_parsed_or_named_in_an_error(line):
         else:
             continue
         assert message.startswith(repr(line))
+
+
+@pytest.mark.parametrize(
+    ("flags", "is_sorted"),
+    [
+        ("--order=ASCEND", False),
+        ("--order=DESCEND", True),
+        ("--order=ASCEND --sort-by=VALUE", True),
+    ],
+)
+def test_the_default_order_is_not_sent(flags: str, is_sorted: bool) -> None:
+    """etcd before 3.7 would load the whole range for it, whatever the limit."""
+    request = operation(f"get a --prefix --limit=1 {flags}").request_range
+    assert bool(request.sort_order) == is_sorted

@@ -63,6 +63,15 @@ def test_only_options_that_need_grpcio_are_passed_on() -> None:
     assert etcd3.client(grpc_options=options).pinwheel.config.grpc_options == dict(options[1:])
 
 
+def test_the_default_order_is_not_sent(monkeypatch: pytest.MonkeyPatch) -> None:
+    """etcd before 3.7 would load the whole range for it, whatever the limit."""
+    client, sent = etcd3.client(), []
+    monkeypatch.setattr(client, "_call_unary", lambda _, request: sent.append(request))
+    for order in ("ascend", "descend"):
+        client.get_prefix_response("a", sort_order=order, limit=1)
+    assert [bool(each.sort_order) for each in sent] == [False, True]
+
+
 # Failures
 
 
