@@ -16,6 +16,7 @@ from ....client.keys import prefix_end, text_of
 from ....client.recipes.configuration.file_options import FileOptions
 from ....client.recipes.configuration.release import ROOT, Canary, Layer, Pointer, Release, layers
 from ....client.sync.client import Client
+from ....client.sync.recipes.release_reader import newest_releases
 from ...exits import BadArguments
 from ...flags import Verb
 from ...output import stderr
@@ -146,7 +147,7 @@ def _read_history(etcd: Client, layer: Layer, limit: int) -> tuple[list[Release]
     needs the history to choose a rollback.
     """
     found, unreadable = [], set[int]()
-    for kv in etcd.range(layer.releases, prefix=True, limit=limit, sort_by="key", order="descend"):
+    for kv in newest_releases(etcd, layer, limit):
         if not (number := layer.release_number(kv.key)):
             continue
         try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 from ...errors import (
@@ -20,10 +21,25 @@ from ...recipes.configuration.release import (
     Pointer,
     Release,
 )
+from ...results import RangeResult
 from ..kv import AsyncKV
 
 MAX_LISTED_ENVS: Final = 50
 """The number of environments per application that a message names. Each costs one read."""
+
+
+async def newest_releases(kv: AsyncKV, layer: Layer, limit: int) -> RangeResult:
+    """Read the keys of the latest releases, newest first. A ``limit`` of 0 reads all.
+
+    etcd loads the whole range to sort it, so the range starts as late as possible. Releases are
+    numbered from 1, which puts the nth at number n or later.
+    """
+    read = partial(kv.range, range_end=prefix_end(layer.releases), limit=limit, order="descend")
+    if isinstance(limit, int) and limit > 0:  # range() validates it
+        older = await kv.count(layer.releases, prefix=True) - limit
+        if older > 0 and len(found := await read(layer.release(older + 1))) == limit:
+            return found
+    return await read(layer.releases)
 
 
 class ReleaseReader:

@@ -28,7 +28,7 @@ from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...recipes.configuration.selection import Selection
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ..recipe_core import AsyncRecipeCore, kv_of
-from .release_reader import ReleaseReader
+from .release_reader import ReleaseReader, newest_releases
 
 
 class AsyncReleases:
@@ -99,9 +99,7 @@ class AsyncReleases:
         Raises:
             SettingsError: One of the releases cannot be parsed.
         """
-        found = await self._kv.range(
-            self._layer.releases, prefix=True, limit=limit, sort_by="key", order="descend"
-        )
+        found = await newest_releases(self._kv, self._layer, limit)
         return tuple(
             Release.from_json(number, kv.value, any_depth=True)
             for kv in found

@@ -29,7 +29,7 @@ from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...recipes.configuration.selection import Selection
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ..recipe_core import RecipeCore, kv_of
-from .release_reader import ReleaseReader
+from .release_reader import ReleaseReader, newest_releases
 
 
 class Releases:
@@ -100,9 +100,7 @@ class Releases:
         Raises:
             SettingsError: One of the releases cannot be parsed.
         """
-        found = self._kv.range(
-            self._layer.releases, prefix=True, limit=limit, sort_by="key", order="descend"
-        )
+        found = newest_releases(self._kv, self._layer, limit)
         return tuple(
             Release.from_json(number, kv.value, any_depth=True)
             for kv in found
