@@ -190,7 +190,7 @@ class AsyncMirrorCopy:
             self._route.dest_prefix,
             prefix=True,
             keys_only=True,
-            page_size=10 * PAGE_KEYS,
+            page_size=PAGE_KEYS,  # etcd before 3.7 loads the values too
             revision=revision,
         )
         async for found in pages:

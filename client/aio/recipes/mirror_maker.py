@@ -59,8 +59,8 @@ class _Target(NamedTuple):
     """The state of the source when ``sync()`` was called."""
 
     revision: int
-    changed_at: int
-    """The highest mod_revision under the prefix."""
+    changed_at: int | None
+    """The highest mod_revision under the prefix, or None if it was not read."""
     keys: int
 
 
@@ -151,10 +151,18 @@ class AsyncMirrorMaker:
         seconds = wait_seconds("timeout", timeout)
         deadline = monotonic() + seconds
         self._check_open()
-        target = await self._target(min(seconds, self._core.caller.timeout_seconds))
+        read_seconds = min(seconds, self._core.caller.timeout_seconds)
+        target = await self._target(read_seconds, finds_last_put=False)
         idle_seconds = min(MEASURE_INTERVAL_SECONDS, seconds / 2)
         reached, since = self._meter.reached, monotonic()
-        while not self._has_reached(target, is_idle=monotonic() - since >= idle_seconds):
+        while True:
+            is_idle = monotonic() - since >= idle_seconds
+            if self._has_reached(target, is_idle=is_idle):
+                return
+            if is_idle and target.changed_at is None:  # the source may not report progress
+                left = max(0.0, min(read_seconds, deadline - monotonic()))
+                target = await self._target(left, finds_last_put=True)
+                continue
             if (watch := self._watch) is not None:
                 await watch.request_progress()
             await self._wait_for_update(deadline, idle_seconds)
@@ -475,14 +483,14 @@ class AsyncMirrorMaker:
         seconds = self._meter.synced_at
         return None if seconds == -math.inf else datetime.fromtimestamp(seconds, UTC)
 
-    async def _target(self, seconds: float) -> _Target:
-        """Read the source's current revision, latest mod_revision and key count."""
+    async def _target(self, seconds: float, *, finds_last_put: bool) -> _Target:
+        """Read the source's revision and key count. Finding its last put scans the whole prefix."""
         found = await self._source.range(
             self._route.prefix,
             prefix=True,
             limit=1,
-            sort_by="mod_revision",
-            order="descend",
+            sort_by="mod_revision" if finds_last_put else None,
+            order="descend" if finds_last_put else None,
             keys_only=True,
             timeout=seconds or None,
         )
@@ -491,7 +499,8 @@ class AsyncMirrorMaker:
             keys -= await self._source.count(OWN_KEYS, prefix=True, revision=found.revision)
         if prefix and not self._route.is_copied(prefix):
             keys -= await self._source.count(prefix, revision=found.revision)
-        return _Target(found.revision, found[0].mod_revision if found else 0, keys)
+        changed_at = found[0].mod_revision if found else 0
+        return _Target(found.revision, changed_at if finds_last_put else None, keys)
 
     def _has_reached(self, target: _Target, *, is_idle: bool) -> bool:
         """Return whether the destination has caught up with ``target``.
@@ -505,8 +514,9 @@ class AsyncMirrorMaker:
             if progress.next_key is not None:
                 return False
             reached = self._meter.reached
+            has_puts = target.changed_at is not None and reached >= target.changed_at
             return reached >= target.revision or (
-                is_idle and reached >= target.changed_at and progress.keys == target.keys
+                is_idle and has_puts and progress.keys == target.keys
             )
 
     def _report(self, error: Exception) -> None:

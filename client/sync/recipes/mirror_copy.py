@@ -191,7 +191,7 @@ class MirrorCopy:
             self._route.dest_prefix,
             prefix=True,
             keys_only=True,
-            page_size=10 * PAGE_KEYS,
+            page_size=PAGE_KEYS,  # etcd before 3.7 loads the values too
             revision=revision,
         )
         for found in pages:
