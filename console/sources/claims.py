@@ -119,8 +119,7 @@ class Claims(HistorySource):
         scanned_state, scanned_at = None, float("-inf")
         while True:
             began = monotonic()
-            page = await self.etcd.range(self.keys.start, self.keys.end, limit=1, keys_only=True)
-            state = page.header.revision, self.progress is None
+            state = await self.latest_revision(), self.progress is None
             if state != scanned_state or began - scanned_at > RESCAN_SECONDS:
                 scanned_state, scanned_at = state, began
                 await self._refresh()

@@ -57,11 +57,6 @@ async def _permitted_ranges(etcd: Reader) -> tuple[Sequence[KeyRange], Sequence[
 
     etcd rejects a range that is only partly readable, but lets every user read their own roles.
     """
-    denial = None
-    try:
-        await etcd.range(ALL_KEYS.start, ALL_KEYS.end, limit=1, keys_only=True)
-    except PermissionDenied as error:
-        denial = error
     try:
         roles = ["root"] if etcd.username is None else await etcd.roles_of(etcd.username)
         if "root" in roles:
@@ -71,10 +66,15 @@ async def _permitted_ranges(etcd: Reader) -> tuple[Sequence[KeyRange], Sequence[
     except Refused:  # Authentication is disabled, and the user does not exist.
         permissions = [_EVERYTHING]
     readable = _in_namespace(etcd.namespace, (each for each in permissions if each.read))
-    if denial is not None and (not readable or readable == [ALL_KEYS]):
-        raise denial
-    if denial is None and readable != [ALL_KEYS]:  # Authentication is disabled.
-        return [ALL_KEYS], [ALL_KEYS]
+    # A permitted read of all keys walks etcd's whole index, so a user who may read them skips it
+    if readable != [ALL_KEYS]:
+        try:
+            await etcd.count(ALL_KEYS.start, ALL_KEYS.end)
+        except PermissionDenied:
+            if not readable:
+                raise
+        else:  # Authentication is disabled.
+            return [ALL_KEYS], [ALL_KEYS]
     return readable, _in_namespace(etcd.namespace, (each for each in permissions if each.write))
 
 
