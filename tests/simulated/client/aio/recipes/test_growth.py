@@ -6,10 +6,13 @@ import pytest
 
 from etcd_pinwheel import AsyncClient, AsyncNamespace
 from tests.support.effort import scaled
+from tests.support.growth import table
 from tests.support.growth.measure import FULL_SIZES, GATE_SIZES, METRICS, measure
 from tests.support.growth.workloads import WORKLOADS
+from tests.support.markdown import rows_under
 
 FEW, MANY = scaled(GATE_SIZES, FULL_SIZES)
+REGENERATE = "run: python -m tests.support.growth --write"
 
 
 @pytest.fixture(scope="module", params=WORKLOADS)
@@ -43,6 +46,19 @@ def test_the_cost_does_not_grow(workload):
     costs = {name: [workload.comparable(name, n) for n in (FEW, MANY)] for name in METRICS}
     growing = {name: (few, many) for name, (few, many) in costs.items() if many > 2 * few + 1}
     assert not growing, f"per operation, with {FEW} and {MANY} participants"
+
+
+def test_the_manual_has_a_row_for_each_workload():
+    labels = [row[:2] for row in rows_under(table.PAGE, table.HEAD[0])]
+    assert labels == [table.label(each) for each in WORKLOADS.values()], REGENERATE
+
+
+def test_the_manual_states_the_cost(workload):
+    """The tolerance covers the order of events, which unrelated changes to the client can shift."""
+    rows = {tuple(row[:2]): row[2:] for row in rows_under(table.PAGE, table.HEAD[0])}
+    stated = list(map(table.parse, rows[tuple(table.label(workload))]))
+    measured = [(pytest.approx(cost, 0.2, 0.2), linear) for cost, linear in table.costs(workload)]
+    assert stated == measured, REGENERATE
 
 
 @pytest.mark.slow
