@@ -11,6 +11,8 @@ from tests.support.growth.measure import FULL_SIZES, GATE_SIZES, METRICS, measur
 from tests.support.growth.workloads import WORKLOADS
 from tests.support.markdown import rows_under
 
+pytestmark = pytest.mark.timeout(600)  # 200 clients can take a minute of CPU time
+
 FEW, MANY = scaled(GATE_SIZES, FULL_SIZES)
 REGENERATE = "run: python -m tests.support.growth --write"
 
