@@ -46,8 +46,8 @@ class Contender:
         """Return the command that starts the worker. Raises ``PeerUnavailable``."""
         if self is WIRE:
             return [sys.executable, "-m", "benchmarks.client.throughput.wire", target]
-        if self is GO:
-            return [str(third_party_clients.go_program(WORKER.with_name("clientv3.go"))), target]
+        if self.script.suffix == ".go":
+            return [str(third_party_clients.go_program(self.script)), target]
         python = third_party_clients.interpreter(self.peer) if self.peer else Path(sys.executable)
         # Without -P, the modules next to worker.py would shadow the libraries it imports
         name, *settings = self.name.split(":")
@@ -59,7 +59,7 @@ PINWHEEL = Contender("pinwheel", "Client").under("round_robin")
 BARE_AIO = Contender("bare-aio", "grpc.aio stub")
 PINWHEEL_AIO = Contender("pinwheel-aio", "AsyncClient").under("round_robin")
 WIRE = Contender("wire", "raw-frame generator")
-GO = Contender("clientv3", f"Go clientv3 {BUILT['3.7']}")
+GO = Contender("clientv3", f"Go clientv3 {BUILT['3.7']}", script=WORKER.with_name("clientv3.go"))
 """etcd's official client. Its callers are goroutines, so both runtimes are compared with it."""
 
 
