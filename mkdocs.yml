@@ -155,6 +155,7 @@ nav:
       - Client cost: benchmarks/client.md
       - Large reads: benchmarks/reads.md
       - Watches and leases: benchmarks/streams.md
+      - Recipes: benchmarks/recipes.md
       - Bundled server: benchmarks/server.md
       - Large stores: benchmarks/store.md
       - Large fleets: benchmarks/fleet.md

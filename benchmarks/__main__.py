@@ -23,6 +23,7 @@ SECTIONS: Final = {
         "client.throughput.overhead": "CPU time of the request path, without a network",
         "client.throughput.release": "CPU time per request, versus an earlier release",
         "client.transports": "The built-in HTTP/2 transport versus grpcio",
+        "client.recipes": "Recipes with 20 and 200 participants, versus Go's",
         "client.leases": "Leases lost when thousands are renewed through a follower",
         "client.watch_resumption": "Time to resume many watches after a connection reset",
         "client.idle": "CPU time that idle clients cost etcd and themselves",
