@@ -1,8 +1,8 @@
 """Measure each recipe with few and with many participants on etcd, versus Go's recipes.
 
-A run takes about 4 minutes. It reports operations per second, and from etcd's metrics the Raft
-writes, watch events and received messages per operation. docs/benchmarks/recipes.md describes the
-workloads. The run fails if a call fails or a result is wrong.
+A run reports operations per second, and from etcd's metrics the Raft writes, watch events and
+received messages per operation. It fails if a call fails or a result is wrong.
+docs/benchmarks/recipes.md describes the workloads.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from dataclasses import asdict
 from statistics import median
 from typing import Final
 
-from benchmarks.client.recipes.run import GO, OURS, ROWS, Sample, measure
+from benchmarks.client.recipes.run import GO, OURS, ROWS, Effort, Sample, measure
 from benchmarks.client.throughput.contenders import Contender, WorkerFailed
 from benchmarks.support import pages, report
 from benchmarks.support.third_party_clients import CLIENTV3, PeerUnavailable
@@ -22,6 +22,7 @@ from etcd_pinwheel.benchmarks.reporting.tables import Table
 SIZES: Final = (20, 200)
 ROUNDS: Final = 3
 SECONDS: Final = 0.5
+BUDGET_SECONDS: Final = 7.0
 QUICK_SIZES: Final = (3, 12)
 QUICK_SECONDS: Final = 0.05
 COSTS: Final = {"writes": "Writes", "events": "Events", "messages": "Messages"}
@@ -47,14 +48,14 @@ def lines(samples: Sequence[Sample]) -> Iterator[tuple[list[str], list[Sample], 
         yield [row, str(size)], of(row, size, OURS), of(row, size, GO)
 
 
-def throughput(samples: Sequence[Sample], rounds: int) -> Table:
+def throughput(samples: Sequence[Sample]) -> Table:
     rows = []
     for label, ours, go in lines(samples):
         rates = (cell([each.rate for each in side]) for side in (ours, go))
         ratios = [mine.rate / other.rate for mine, other in zip(ours, go, strict=False)]
-        rows.append([*label, *rates, f"{median(ratios):.2f}" if ratios else "-"])
-    header = ("Recipe", "Participants", OURS.title, GO.title, "vs. Go")
-    note = f"Medians of {report.counted(rounds, 'round')}. Go is {CLIENTV3}."
+        rows.append([*label, *rates, f"{median(ratios):.2f}" if ratios else "-", str(len(ours))])
+    header = ("Recipe", "Participants", OURS.title, GO.title, "vs. Go", "Rounds")
+    note = f"Medians of the rounds. Go is {CLIENTV3}."
     return Table("Operations per second", header, rows, note)
 
 
@@ -68,9 +69,9 @@ def per_operation(title: str, columns: dict[str, str], samples: Sequence[Sample]
     return Table(title, ("Recipe", "Participants", *headings), rows)
 
 
-def tables(samples: Sequence[Sample], rounds: int) -> list[Table]:
+def tables(samples: Sequence[Sample]) -> list[Table]:
     """Return the tables that the manual shows."""
-    return [throughput(samples, rounds), per_operation("etcd's work per operation", COSTS, samples)]
+    return [throughput(samples), per_operation("etcd's work per operation", COSTS, samples)]
 
 
 def parse(argv: Sequence[str] | None) -> argparse.Namespace:
@@ -81,7 +82,13 @@ def parse(argv: Sequence[str] | None) -> argparse.Namespace:
         "--only", nargs="+", choices=ROWS, metavar="ROW", help=f"any of {', '.join(ROWS)}"
     )
     parser.add_argument("--participants", nargs="+", type=int, default=SIZES, help="the sizes")
-    parser.add_argument("--rounds", type=int, default=ROUNDS, help="runs of each row and size")
+    parser.add_argument("--rounds", type=int, default=ROUNDS, help="runs per row and size")
+    parser.add_argument(
+        "--budget",
+        type=float,
+        default=BUDGET_SECONDS,
+        help="seconds per row and size, beyond which rounds are skipped",
+    )
     parser.add_argument(
         "--seconds", type=float, default=SECONDS, help="how long a run starts operations"
     )
@@ -101,14 +108,15 @@ def main(argv: Sequence[str] | None = None) -> None:
     options = parse(argv)
     facts, console = report.machine_with_etcd(), report.console()
     rows = [row for name, row in ROWS.items() if name in (options.only or ROWS)]
+    effort = Effort(options.seconds, options.rounds, options.budget)
     samples: list[Sample] = []
     try:
-        for each in measure(rows, options.participants, options.rounds, options.seconds):
+        for each in measure(rows, options.participants, effort):
             samples.append(each)
             console.print(f"{each.row}, {each.participants}, {each.contender}: {each.rate:,.0f}/s")
     except (WorkerFailed, PeerUnavailable) as error:
         raise SystemExit(f"error: {error}") from error
-    published = tables(samples, options.rounds)
+    published = tables(samples)
     cpu = per_operation("CPU time per operation (ms)", CPU_TIMES, samples)
     report.show(console, [*published, cpu])
     raw = {"machine": facts, "samples": [asdict(each) for each in samples]}

@@ -292,16 +292,25 @@ func queueBacklog(r *run) (measure, finish func()) {
 }
 
 func queueIdle(r *run) (measure, finish func()) {
-	const stop = "stop"
+	var stopped atomic.Bool
 	done := make(chan string, r.Callers)
-	var workers sync.WaitGroup
 	for at := range r.Callers {
-		workers.Go(func() {
-			for job := must(r.queue(at).Dequeue()); job != stop; job = must(r.queue(at).Dequeue()) {
+		go func() {
+			// Dequeue cannot be canceled. Closing its client makes it panic or fail.
+			defer func() {
+				if failure := recover(); !stopped.Load() {
+					log.Fatal(failure)
+				}
+			}()
+			for {
+				job, err := r.queue(at).Dequeue()
+				if err != nil {
+					panic(err)
+				}
 				time.Sleep(jobTime)
 				done <- job
 			}
-		})
+		}()
 	}
 	r.pause()
 	measure = r.cycling(1, func(number int) {
@@ -311,9 +320,7 @@ func queueIdle(r *run) (measure, finish func()) {
 	})
 	return measure, func() {
 		expect("the number of jobs repeated or left", len(done)+r.keysLeft(), 0)
-		// Dequeue cannot be canceled, and panics if its client closes
-		together(r.Callers, func(at int) { check(r.queue(at).Enqueue(stop)) })
-		workers.Wait()
+		stopped.Store(true)
 	}
 }
 

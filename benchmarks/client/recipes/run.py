@@ -7,7 +7,6 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
-from itertools import product
 from pathlib import Path
 from typing import Final
 from urllib.request import urlopen
@@ -103,6 +102,24 @@ def clear(server: servers.Server) -> None:
         etcd.delete(b"\0", from_key=True)
 
 
+@dataclass(frozen=True, slots=True)
+class Effort:
+    """The limits of the runs of one row at one size."""
+
+    seconds: float
+    """The time after which a run starts no operation."""
+    rounds: int
+    budget_seconds: float
+    """A further round starts only if it is expected to end within this total time."""
+
+    def round_numbers(self) -> Iterator[int]:
+        began = time.monotonic()
+        for done in range(self.rounds):
+            if done and (time.monotonic() - began) * (done + 1) / done > self.budget_seconds:
+                return
+            yield done
+
+
 def run_once(
     server: servers.Server, worker: Worker, row: Row, participants: int, seconds: float
 ) -> Sample:
@@ -134,15 +151,14 @@ def run_once(
     )
 
 
-def measure(
-    rows: Sequence[Row], sizes: Sequence[int], rounds: int, seconds: float
-) -> Iterator[Sample]:
+def measure(rows: Sequence[Row], sizes: Sequence[int], effort: Effort) -> Iterator[Sample]:
     """Run the contenders of each row in turns. Raises WorkerFailed, PeerUnavailable."""
     with servers.etcd() as server, ExitStack() as stack:
         contenders = dict.fromkeys(each for row in rows for each in row.contenders)
         workers = {each: stack.enter_context(working(each, server.target)) for each in contenders}
         for row in rows:
             run_once(server, workers[OURS], row, 2, 0)  # the first use imports the recipe
-            for participants, number in product(sizes, range(rounds)):
-                for contender in rotated(row.contenders, number):
-                    yield run_once(server, workers[contender], row, participants, seconds)
+            for size in sizes:
+                for number in effort.round_numbers():
+                    for contender in rotated(row.contenders, number):
+                        yield run_once(server, workers[contender], row, size, effort.seconds)

@@ -46,7 +46,7 @@ def test_a_quick_run_measures_every_row(go_recipes, tmp_path, monkeypatch):
         assert by_side["Barrier", contender.title].writes == pytest.approx(2 / 12, abs=0.2)
     assert by_side["Watch cache", OURS.title].events == 1
 
-    (block,) = pages.blocks("recipes", {}, command.tables(samples, rounds=1)).values()
+    (block,) = pages.blocks("recipes", {}, command.tables(samples)).values()
     page = pages.replace_measured((pages.PAGES / "recipes.md").read_text(), block, "recipes")
     assert page.count("| Lock | 12 |") == 2
 
