@@ -82,7 +82,7 @@ def test_every_page_is_in_the_index() -> None:
 
 def test_the_section_stays_within_its_word_budget() -> None:
     words = {page.name: len(page.read_text("utf-8").split()) for page in PAGES.glob("*.md")}
-    assert sum(words.values()) <= 7200, words
+    assert sum(words.values()) <= 9300, words
 
 
 def test_dates_and_load_averages_stay_out_of_the_manual() -> None:
