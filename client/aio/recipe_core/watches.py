@@ -1,13 +1,15 @@
-"""The watches of recipes. Each continues after a read; see :func:`.streams.watch.watch_after`."""
+"""The watches of recipes. Most continue after a read; see :func:`.streams.watch.watch_after`."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from typing import cast
 
 from ...core.key_watch import KeyWatch as KeyWatch
+from ...runtime.clock import monotonic
 from ...streams import watch
-from ...streams.watch import WatchFilter
+from ...streams.watch import WatchBatch, WatchFilter
 from ..drivers.core import AsyncCore
 from ..watch import AsyncWatch
 from . import AsyncRecipeCore
@@ -46,3 +48,72 @@ def watch_key(
         whole.caller, revision, key, filters=filters, notify_resumed=notify_resumed
     )
     return KeyWatch(whole, options, on_change, on_end)
+
+
+class AsyncWatchGroup:
+    """The watches of one waiter. Each reports its resumptions, which may hide a restore."""
+
+    def __init__(self, core: AsyncRecipeCore) -> None:
+        self._core = cast("AsyncCore", core)
+        self._watches: list[AsyncWatch] = []
+        self._is_closed = False
+
+    async def add(
+        self,
+        key: bytes,
+        range_end: bytes | None = None,
+        *,
+        after: int = 0,
+        filters: Iterable[WatchFilter] = (),
+        timeout: float | None = None,
+    ) -> AsyncWatch:
+        """Open a watch that continues after a read at revision ``after``, or else starts now.
+
+        etcd serves a watch that starts in the past from a loop that runs every 100 ms. A waiter
+        that must react sooner starts its watch now, and reads afterward.
+        """
+        caller = self._core.caller
+        options = watch.watch(caller, key, range_end, filters=filters, progress_notify=True)
+        options = replace(options, notify_resumed=True)
+        if after:
+            options.request.start_revision = after + 1
+            options = replace(options, known_revision=after)
+        if timeout is not None:
+            options = replace(options, timeout_seconds=timeout)
+        added = AsyncWatch(self._core, options)
+        if self._watches:
+            added._changed = self._watches[0]._changed
+        await added.open()
+        self._watches.append(added)
+        if self._is_closed:
+            added._end()
+        return added
+
+    def remove(self, *ended: AsyncWatch | None) -> None:
+        """End some watches. Those that are not in the group are ignored."""
+        for each in [one for one in self._watches if one in ended]:
+            each._end()
+            self._watches.remove(each)
+
+    def close(self) -> None:
+        """End all watches, including later ones. Any thread may call this, even in a callback."""
+        self._is_closed = True
+        for each in tuple(self._watches):
+            each._end()
+
+    async def next_batch(self, seconds: float) -> WatchBatch | None:
+        """Wait for a batch of any watch. Return None after ``seconds``, or if the group is closed.
+
+        Raises:
+            EtcdError: A watch cannot resume.
+        """
+        deadline, first = monotonic() + seconds, self._watches[0]
+        first._check_usable()
+        with first._changed:
+            while True:
+                for each in self._watches:
+                    if taken := each._try_take():
+                        return each._reading.consume(taken)
+                is_over = any(each._is_over() for each in self._watches)
+                if is_over or not await first._wait(deadline):
+                    return None
