@@ -42,7 +42,7 @@ from ..keys import KeyLike, to_bytes
 from ..operations.compare import Compare, still_held
 from ..operations.lease import to_ttl
 from ..operations.txn import commit
-from ..recipes.lock_queue import LockQueue, Position
+from ..recipes.lock_queue import LockQueue, Position, Recheck
 from ..results import KeyValue
 from ..runtime.async_waiting import cleanup, postponable, shielded, sleep, undone_by
 from ..runtime.clock import monotonic
@@ -58,8 +58,7 @@ from .lease import AsyncLease, AsyncLeaseLoss, check_lease
 from .loss import AsyncLossSignal
 from .recipe_core import AsyncRecipeCore
 from .recipe_core.leases import ClaimCheck, dedicated_lease
-from .recipe_core.watches import watch_after
-from .watch import AsyncWatch
+from .recipe_core.watches import AsyncWatchGroup
 
 DEFAULT_TTL_SECONDS: Final = 60
 """The TTL of clientv3's sessions."""
@@ -107,8 +106,8 @@ class AsyncClaim:
         """The monotonic time at which waiting times out."""
         self._holder: KeyValue | None = None
         """The lock's holder when the queue was last read."""
-        self._watch: AsyncWatch | None = None
-        """The watch on the predecessors' keys, while the claim is waiting."""
+        self._watches: AsyncWatchGroup | None = None
+        """The watches on the predecessors' keys, while the claim is waiting."""
 
     # Acquiring
 
@@ -171,7 +170,7 @@ class AsyncClaim:
             self._deadline, self._holder = monotonic() + self._seconds_to_wait(), joined.holder
             if self._on_queued is not None:
                 self._on_queued()
-            await self._wait_for_turn(joined.own)
+            await self._wait_for_turn(joined.own, joined.position)
         self._start_checks(joined.own)
         self._raise_if_lost()
 
@@ -183,20 +182,18 @@ class AsyncClaim:
     def _seconds_to_wait(self) -> float:
         return self._wait_seconds
 
-    async def _wait_for_turn(self, own: KeyValue) -> None:
+    async def _wait_for_turn(self, own: KeyValue, joined_at: Position | None) -> None:
         """Wait for the predecessors to leave, then reread the queue: they may have been waiters."""
         backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS)
         while True:
+            known, joined_at = joined_at, None
             try:
-                response = await self._core.run_operation(commit, self._queue.look(own))
-                position = Position.of(response, own)
-                self._holder = position.holder
-                if position.own is None:
-                    self._on_deleted()
+                position = known or await self._look(own)
                 self._raise_if_lost()
+                assert position is not None
                 if len(position.ahead) < self._queue.limit:
                     return
-                await self._wait_for_room(position)
+                await self._wait_for_room(own, position, is_first=known is not None)
             except (Compacted, HistoryLost):
                 pass  # the watch cannot resume after a compaction or a restore, so reread
             except EtcdError as error:
@@ -207,30 +204,40 @@ class AsyncClaim:
             else:
                 backoff.reset()
 
-    async def _wait_for_room(self, position: Position) -> None:
-        """Wait until enough predecessors have left, or this claim is lost.
+    async def _look(self, own: KeyValue) -> Position | None:
+        """Read this claim's position. If its key is gone, report the loss and return None."""
+        position = Position.of(await self._core.run_operation(commit, self._queue.look(own)), own)
+        if position is None:
+            self._on_deleted()
+        return position
 
-        With a single predecessor, only its key is watched, so a release wakes only one client.
-        """
+    async def _wait_for_room(self, own: KeyValue, position: Position, *, is_first: bool) -> None:
+        """Wait until enough of the nearest predecessors have left, or this claim is lost."""
         self._seconds_left()  # raises if no time is left, as with a timeout of 0
-        queue, ahead = self._queue, {kv.key for kv in position.ahead}
-        keys = queue.rivals if len(ahead) > 1 else tuple(ahead)
-        watch = watch_after(self._core, position.revision, *keys, filters=[WatchFilter.NOPUT])
+        queue, watches = self._queue, AsyncWatchGroup(self._core)
+        ahead, spans = queue.to_watch(position, is_first=is_first)
         try:
-            await watch.open()
-            self._watch = watch  # from here on, losing the claim ends the wait
+            opened = [await watches.add(*span, filters=[WatchFilter.NOPUT]) for span in spans]
+            self._watches = watches  # from here on, losing the claim ends the wait
             self._raise_if_lost()
+            # The watches start now, so they miss any deletion since the position was read.
+            if not is_first or any(watch.revision != position.revision for watch in opened):
+                recheck = queue.recheck(own, spans, with_holder=not is_first)
+                response = await self._core.run_operation(commit, recheck)
+                found = Recheck.of(response, own, with_holder=not is_first)
+                self._holder = found.holder or self._holder
+                ahead &= found.remaining
             while len(ahead) >= queue.limit:
-                batch = await watch.next_batch(self._seconds_left())
+                batch = await watches.next_batch(self._seconds_left())
                 self._raise_if_lost()
+                if batch is None:
+                    self._seconds_left()  # raises an error that names the holder
                 if batch is None or batch.is_progress:  # a restore may have changed the queue
                     return
                 ahead -= {event.key for event in batch.events}
-        except WaitTimedOut:
-            self._seconds_left()  # raises an error that names the holder
         finally:
-            self._watch = None
-            watch._end()
+            self._watches = None
+            watches.close()
 
     def _seconds_left(self) -> float:
         """Return the remaining wait time, or raise a WaitTimedOut that names the holder."""
@@ -298,8 +305,8 @@ class AsyncClaim:
         may_exist = reason in (LossReason.UNANSWERED, LossReason.DENIED) and not self._lease.lost
         if reason not in (None, LossReason.RESIGNED) and not may_exist:
             self._key.free()
-        if (watch := self._watch) is not None:
-            watch._end()
+        if (watches := self._watches) is not None:
+            watches.close()
 
     # Releasing
 

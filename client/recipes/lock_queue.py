@@ -4,6 +4,10 @@ A claim is a key under the queue's prefix, named after its lease: ``<name>/<leas
 oldest claim holds the lock. Every other claim waits for its predecessor, so releasing a claim wakes
 only one client. clientv3's ``concurrency`` package, and therefore etcdctl, uses the same protocol.
 
+A semaphore admits a claim once fewer than ``limit`` older claims remain. Of any ``limit`` older
+claims, at least one must leave before that, so a waiter watches only the nearest ones. It depends
+on no action of another waiter, which may be hung or belong to another release.
+
 Later claims get higher create revisions, so a holder keeps the lock as long as its key exists with
 the same create revision. That revision is the claim's fencing token (``fence``), which increases
 from one holder to the next.
@@ -22,7 +26,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Final
+from itertools import pairwise
+from typing import Final, TypeAlias
 
 from ...base import environment
 from ..arguments import flag, whole_number
@@ -35,6 +40,13 @@ from ..results import KeyValue, RangeResult, TxnResult
 SHARED: Final = b"shared/"
 """Name prefix of shared claims. It sorts after all hex digits, so exclusive claims form one
 contiguous range."""
+MAX_WATCHES: Final = 8
+"""The most watches that one waiter opens on the claims ahead of it."""
+MAX_READ_LIMIT: Final = 2**31
+"""Keeps the limit of a range request valid for any number of slots."""
+
+Span: TypeAlias = tuple[bytes, bytes | None]
+"""A key and None, or the start and the exclusive end of a range."""
 
 
 def prefix_of(name: KeyLike, kind: str = "") -> bytes:
@@ -90,24 +102,67 @@ class LockQueue:
         key, oldest = self.key_of(lease_id), self._oldest
         create = put(key, value, lease=lease_id)
         is_new = create_revision(key) == 0
-        return Txn().when(is_new).then(create, get(key), oldest).otherwise(get(key), oldest)
+        joining = Txn().when(is_new).then(create, get(key), oldest, self._newest(0))
+        return joining.otherwise(get(key), oldest)
 
     def look(self, own: KeyValue) -> Txn:
         """Read a claim and its blockers at one revision. :class:`Position` parses the result."""
-        ahead = get(
+        return Txn().then(get(own.key), self._newest(own.create_revision - 1))
+
+    def recheck(self, own: KeyValue, watched: Iterable[Span], *, with_holder: bool) -> Txn:
+        """Read a claim and its watched blockers. :class:`Recheck` parses the result.
+
+        Only the holder makes etcd load the whole queue.
+        """
+        before = own.create_revision - 1
+        older = (get(*span, max_create_revision=before, keys_only=True) for span in watched)
+        return Txn().then(get(own.key), *older, *[self._oldest] if with_holder else [])
+
+    def _newest(self, max_create_revision: int) -> Op:
+        """Return the operation that reads the newest blocking claims, up to a revision if not 0."""
+        return get(
             *self.rivals,
             sort_by="create_revision",
             order="descend",
-            limit=1 if self.limit == 1 else 0,
-            max_create_revision=own.create_revision - 1,
+            limit=min(2 * self.limit, MAX_READ_LIMIT),
+            max_create_revision=max_create_revision,
             keys_only=True,
         )
-        return Txn().then(get(own.key), ahead, self._oldest)
+
+    def to_watch(self, position: Position, *, is_first: bool) -> tuple[set[bytes], list[Span]]:
+        """Return the claims that a blocked claim watches, and the spans that cover them.
+
+        It reads the queue again when fewer than ``limit`` of them remain. If holders release in
+        order, the first deletion among the nearest ``limit`` claims admits it. If that did not, it
+        watches more claims, so that each further read takes ``limit`` deletions.
+        """
+        count = self.limit if is_first else 2 * self.limit - 1
+        keys = {kv.key for kv in position.ahead[:count]}
+        # Any other key between these is a later claim, which can leave first only by giving up.
+        is_whole_queue = position.is_complete and len(position.ahead) <= count
+        return keys, spans(keys, 1 if is_whole_queue else MAX_WATCHES)
 
     @property
     def _oldest(self) -> Op:
         """The operation that reads the oldest blocking claim."""
         return get(*self.rivals, sort_by="create_revision", order="ascend", limit=1)
+
+
+def spans(keys: Iterable[bytes], count: int) -> list[Span]:
+    """Cover some keys with at most ``count`` spans, which leave out the widest gaps.
+
+    Each member grants ascending lease IDs, so the keys of consecutive arrivals form one tight
+    range per member. Other keys in a span cost needless events, but never a missed one.
+    """
+    ordered = sorted(keys)
+    width = max(map(len, ordered))
+    numbers = [int.from_bytes(key.ljust(width, b"\0")) for key in ordered]
+    by_gap = sorted(range(1, len(ordered)), key=lambda at: numbers[at - 1] - numbers[at])
+    cuts = [0, *sorted(by_gap[: count - 1]), len(ordered)]
+    return [
+        (ordered[start], ordered[end - 1] + b"\0" if end - start > 1 else None)
+        for start, end in pairwise(cuts)
+    ]
 
 
 def change(known: KeyValue, lease_id: int, value: bytes) -> Txn:
@@ -157,13 +212,18 @@ class Joined:
     holder: KeyValue | None
     """The oldest claim that can block this one, which may be the claim itself."""
 
+    position: Position | None
+    """The claim's position, or None if its key already existed."""
+
     @classmethod
     def of(cls, response: TxnResult) -> Joined:
-        own, oldest = _ranges(response)[-2:]
-        return cls(own[0], response.revision, oldest[0] if oldest.kvs else None)
+        own, oldest, *newest = _ranges(response)
+        position = Position.among(response.revision, own[0], newest[0]) if newest else None
+        return cls(own[0], response.revision, oldest[0] if oldest.kvs else None, position)
 
     @property
     def holds(self) -> bool:
+        """Whether no older claim can block this one."""
         return self.holder is None or self.holder.create_revision >= self.own.create_revision
 
 
@@ -173,17 +233,38 @@ class Position:
 
     revision: int
     """The revision of the read."""
-    own: KeyValue | None
-    """The claim, or None if its key was deleted or re-created."""
     ahead: tuple[KeyValue, ...]
-    """The claims ahead of it. With a limit of 1, only its immediate predecessor."""
-    holder: KeyValue | None
+    """The nearest claims ahead of it, newest first and without their values."""
+    is_complete: bool
+    """Whether ``ahead`` has every claim that blocks this one."""
 
     @classmethod
-    def of(cls, response: TxnResult, own: KeyValue) -> Position:
-        found, ahead, oldest = _ranges(response)
-        holder = oldest[0] if oldest.kvs else None
-        return cls(response.revision, _same_claim(found, own), ahead.kvs, holder)
+    def of(cls, response: TxnResult, own: KeyValue) -> Position | None:
+        """Parse a look at the queue. Return None if the key was deleted or re-created."""
+        found, newest = _ranges(response)
+        return cls.among(response.revision, own, newest) if _same_claim(found, own) else None
+
+    @classmethod
+    def among(cls, revision: int, own: KeyValue, newest: RangeResult) -> Position:
+        ahead = tuple(kv for kv in newest if kv.create_revision < own.create_revision)
+        return cls(revision, ahead, not newest.more)
+
+
+@dataclass(frozen=True, slots=True)
+class Recheck:
+    """The state of a waiting claim's watched keys, after their watches have started."""
+
+    remaining: set[bytes]
+    """The older claims in the watched spans. Empty if the claim itself is gone."""
+    holder: KeyValue | None
+    """The oldest claim, if it was read."""
+
+    @classmethod
+    def of(cls, response: TxnResult, own: KeyValue, *, with_holder: bool) -> Recheck:
+        found, *older = _ranges(response)
+        holder = next(iter(older.pop()), None) if with_holder else None
+        remaining = {kv.key for span in older for kv in span}
+        return cls(remaining if _same_claim(found, own) else set(), holder)
 
 
 def holder_among(claims: Iterable[KeyValue]) -> KeyValue | None:

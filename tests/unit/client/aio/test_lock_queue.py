@@ -36,6 +36,7 @@ from etcd_pinwheel.client.recipes.lock_queue import (
     holder_among,
     leave,
     prefix_of,
+    spans,
 )
 from etcd_pinwheel.client.results import TxnResult
 from etcd_pinwheel.protos.errors import Code
@@ -86,7 +87,7 @@ def join(store: Store, lease: int, value: bytes = b"v") -> Joined:
     return Joined.of(commit(store, QUEUE.join(lease, value)))
 
 
-def look(store: Store, own: KeyValue) -> Position:
+def look(store: Store, own: KeyValue) -> Position | None:
     return Position.of(commit(store, QUEUE.look(own)), own)
 
 
@@ -97,13 +98,27 @@ def test_joining_and_reading_the_position() -> None:
     claims = [join(store, lease) for lease in (3, 2, 1)]
     assert [claim.holds for claim in claims] == [True, False, False]
     positions = [look(store, claim.own) for claim in claims]
-    assert [position.own for position in positions] == [claim.own for claim in claims]
-    assert {position.holder for position in positions} == {claims[0].own}
-    ahead = [[kv.key for kv in position.ahead] for position in positions]
-    assert ahead == [[], [b"job/3"], [b"job/2"]], "each waits for the one just before it"
+    assert {claim.holder for claim in claims} == {claims[0].own}
+    for found in (positions[1:], [claim.position for claim in claims[1:]]):
+        watched = [QUEUE.to_watch(position, is_first=True)[1] for position in found]
+        assert watched == [[(b"job/3", None)], [(b"job/2", None)]], "only the one just before it"
+    assert positions[0].ahead == ()
     store.revoke(2)
     assert look(store, claims[2].own).ahead[0].key == b"job/3"
-    assert look(store, claims[1].own).own is None
+    assert look(store, claims[1].own) is None
+
+
+@given(st.sets(st.binary(min_size=1, max_size=4), min_size=1), st.integers(1, 8))
+def test_spans_cover_each_key_once(keys: set[bytes], count: int) -> None:
+    found = spans(keys, count)
+    assert len(found) == min(count, len(keys))
+    for key in keys:
+        assert sum(start <= key < (end or start + b"\0") for start, end in found) == 1
+
+
+def test_spans_leave_out_the_gaps_between_the_leases_of_members() -> None:
+    keys = [b"job/%x" % (member << 48 | lease) for member in (2, 7) for lease in range(14, 19)]
+    assert spans(keys, 2) == [(keys[0], keys[4] + b"\0"), (keys[5], keys[9] + b"\0")]
 
 
 def test_the_holder_is_the_oldest_claim() -> None:
@@ -128,7 +143,7 @@ def test_a_key_created_again_is_another_claim() -> None:
     join(store, 2)
     store.delete(first.key)
     assert not join(store, 1).holds
-    assert look(store, first).own is None
+    assert look(store, first) is None
     assert changed(commit(store, change(first, 1, b"w")), first) is None
     commit(store, leave(first.key, first.create_revision))
     assert first.key in store.keys, "only the claim with this fence is deleted"
