@@ -10,7 +10,7 @@ Once per period        periods                     once
 Job queues             job_keys, job_rules,        job_queue, job_claim, job_search, job_dedup,
                        job_bid, job_outlook,       job_loss
                        job_contention
-Barriers, parties      lock_queue                  barrier, party
+Barriers, parties      lock_queue, barrier_rounds  barrier, barrier_waiter, party
 Atomic updates         (operations/stm)            transaction, turns
 Watch caches           mirroring                   mirror, live_view
 Cluster mirrors        mirroring                   mirror_maker, mirror_copy, mirror_stop

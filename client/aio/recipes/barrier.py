@@ -2,32 +2,25 @@
 
 from __future__ import annotations
 
-import json
 from contextlib import suppress
 from types import TracebackType
 from typing import Self
 
 from ...arguments import Duration, Ttl, in_seconds, wait_seconds, whole_number
-from ...errors import (
-    ClaimLost,
-    ClientClosed,
-    EtcdError,
-    InvalidArgument,
-    LeaseNotFound,
-    WaitTimedOut,
-)
+from ...errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound, WaitTimedOut
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
-from ...operations.compare import mod_revision, version
+from ...operations.compare import version
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
+from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import cleanup, run_to_completion, shielded, undone_by
 from ...runtime.clock import monotonic
-from ...stored_json import load_json
 from ..lease import AsyncLease
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..sweeper import AsyncSweeper
+from .barrier_waiter import AsyncRoundWaiter
 from .mirror import AsyncMirror
 
 
@@ -155,14 +148,9 @@ class AsyncDoubleBarrier:
     def __init__(
         self, core: AsyncRecipeCore, prefix: bytes, count: int, ttl: int, timeout: Duration | None
     ) -> None:
-        self._kv = kv_of(core)
-        self._count = count
         self._wait_seconds = wait_seconds("timeout", timeout)
-        self._arrivals = text_of(prefix) + "arrived/"
-        self._list = text_of(prefix) + "entered"
-        self._own_key = ""
-        self._lease = self._kv.lease(ttl)
-        self._keys = AsyncMirror(core, prefix, MirroredKeys(bytes))
+        self._lease = kv_of(core).lease(ttl)
+        self._waiter = AsyncRoundWaiter(core, BarrierKeys(prefix, count))
 
     @undone_by(lambda barrier, _: barrier._release())
     async def enter(self) -> Self:
@@ -176,26 +164,15 @@ class AsyncDoubleBarrier:
             ClaimLost: This client's lease was lost.
             InvalidArgument: This object has already been entered.
         """
-        if self._own_key:
+        if self._waiter.own_key:
             raise InvalidArgument("a double barrier can only be entered once; create a new one")
         deadline = monotonic() + self._wait_seconds
         await self._lease.open()
         try:
-            self._own_key = f"{self._arrivals}{self._lease.id:x}"
-            await self._kv.put(self._own_key, lease=self._lease, retry="at_least_once")
-            await self._keys.open()
-            await self._keys.sync()
+            await self._waiter.arrive(self._lease.id, deadline)
             while not self._is_listed():
-                left = max(deadline - monotonic(), 0.0)
-                try:
-                    await self._keys.wait_for(lambda _: self._can_proceed(), timeout=left)
-                except WaitTimedOut:
-                    raise WaitTimedOut(
-                        f"timed out with {len(self._arrived())} of {self._count} participants"
-                        f" at {self._arrivals}"
-                    ) from None
-                if not self._is_listed():
-                    await self._begin_round()
+                await self._waiter.await_listing()
+            self._waiter.enter()
         except BaseException:
             await self._release()
             raise
@@ -211,22 +188,17 @@ class AsyncDoubleBarrier:
             WaitTimedOut: The other participants did not finish within the barrier's ``timeout``.
         """
         try:
-            await self._keys.sync()
-            others = self._listed() - {self._own_key}
+            left_at = 0
             with suppress(LeaseNotFound):
-                await self._lease.revoke()
-            await self._keys.wait_for(
-                lambda _: not others & self._arrived().keys(), timeout=self._wait_seconds
-            )
+                left_at = (await self._lease.revoke()).revision
+            await self._waiter.await_end(left_at, monotonic() + self._wait_seconds)
         finally:
             await self._release()
 
     @cleanup
     async def _release(self) -> None:
-        try:
-            await self._lease.__aexit__(None, None, None)
-        finally:
-            await self._keys.close()
+        self._waiter.close()
+        await self._lease.__aexit__(None, None, None)
 
     async def __aenter__(self) -> Self:
         return await self.enter()
@@ -242,46 +214,8 @@ class AsyncDoubleBarrier:
         else:
             await self._release()
 
-    def _arrived(self) -> dict[str, int]:
-        """Return the key and create revision of each client that has arrived."""
-        kvs = {key: self._keys.kv(key) for key in self._keys if key.startswith(self._arrivals)}
-        return {key: kv.create_revision for key, kv in kvs.items() if kv is not None}
-
-    def _listed(self) -> set[str]:
-        """Return the participants of the current round."""
-        try:
-            return set(load_json(self._keys.get(self._list, b"[]")))
-        except (ValueError, TypeError):  # The next round replaces a malformed list.
-            return set()
-
     def _is_listed(self) -> bool:
-        return self._own_key in self._listed()
-
-    def _next_round(self) -> list[str]:
-        """Return the participants of the next round, or an empty list if it cannot start yet."""
-        arrived = self._arrived()
-        if self._listed() & arrived.keys() or len(arrived) < self._count:
-            return []
-        return sorted(arrived, key=arrived.__getitem__)[: self._count]
-
-    def _can_proceed(self) -> bool:
-        """Return whether this client is in the current round, or the next round can start.
-
-        Raises:
-            ClaimLost: This client's key no longer exists.
-        """
-        if self._own_key not in self._arrived():
-            raise ClaimLost(self._own_key.encode(), "its lease is gone")
-        return self._is_listed() or bool(self._next_round())
-
-    async def _begin_round(self) -> None:
-        """Record the participants of a new round, unless another client has just done so."""
-        earlier, names = self._keys.kv(self._list), self._next_round()
-        unchanged = mod_revision(self._list) == (earlier.mod_revision if earlier else 0)
-        if names:
-            listing = Txn().when(unchanged).then(put(self._list, json.dumps(names)))
-            await self._kv.commit(listing, retry="at_least_once")
-        await self._keys.sync()
+        return self._waiter.is_listed
 
 
 def new_double_barrier(
