@@ -1,0 +1,323 @@
+"""What the waiters of semaphores and double barriers cost, and that no fault strands them."""
+
+import asyncio
+import json
+from contextlib import AsyncExitStack, asynccontextmanager
+
+import pytest
+
+from etcd_pinwheel import AsyncClient, ClaimLost, WaitTimedOut
+from etcd_pinwheel.client.recipes.barrier_rounds import MAX_SMALL_COUNT, MIN_POLL_SECONDS
+from etcd_pinwheel.client.recipes.lock_queue import MAX_WATCHES
+from tests.support.effort import scaled
+from tests.support.faults.simulated import PROMPT, RECONNECT, outage, raises_after, simulated
+
+pytestmark = simulated(size=1)
+
+TTL = 600
+STEP = 0.15
+"""Longer than a watch takes to catch up, so that no two departures share one wakeup."""
+LARGE = MAX_SMALL_COUNT + 1
+CROWD = scaled(36, 200)
+ORDERS = {
+    "oldest first": lambda _, items: items[0],
+    "newest first": lambda _, items: items[-1],
+    "random": lambda cluster, items: cluster.random.choice(items),
+}
+each_crowd = pytest.mark.parametrize(
+    ("clients", "order"),
+    [*(("one client", order) for order in ORDERS), ("a client each", "random")],
+)
+
+
+def events(cluster):
+    return cluster[0]._serving.store.events_sent
+
+
+def reads(cluster):
+    rpcs = cluster.received().rpcs
+    return rpcs["Txn"] + rpcs["Range"]
+
+
+@asynccontextmanager
+async def crowd(cluster, etcd, clients):
+    """Yield the client of each participant."""
+    async with AsyncExitStack() as stack:
+        if clients == "one client":
+            yield [etcd] * CROWD
+        else:
+            own = (AsyncClient(cluster.endpoints) for _ in range(CROWD))
+            yield [await stack.enter_async_context(client) for client in own]
+
+
+async def start(work):
+    task = asyncio.create_task(work)
+    await asyncio.sleep(0.02)
+    return task
+
+
+async def done(tasks, seconds=STEP):
+    """Return which tasks have finished after a while, and raise their errors."""
+    await asyncio.sleep(seconds)
+    return [task.done() and (task.result(), True)[1] for task in tasks]
+
+
+async def plant(client, prefix):
+    """Write the key of a participant that does nothing else, and return its lease."""
+    lease = await client.leases.grant(TTL)
+    await client.put(f"{prefix}{lease.id:x}", lease=lease)
+    return lease
+
+
+# Semaphores
+
+
+async def drain(cluster, queue, slots, order, *, gives_up=0.0):
+    """Release each claim, and check each time that exactly the oldest ones hold."""
+    while queue:
+        holders = min(slots, len(queue))
+        expected = [True] * holders + [False] * (len(queue) - holders)
+        assert await done([task for _, task in queue]) == expected
+        if queue[slots:] and cluster.random.random() < gives_up:
+            chosen = cluster.random.choice(queue[slots:])
+            chosen[1].cancel()
+        else:
+            chosen = ORDERS[order](cluster, queue[:slots])
+            await chosen[0].release()
+        queue.remove(chosen)
+
+
+async def line_up(locks):
+    return [(lock, await start(lock.open())) for lock in locks]
+
+
+@each_crowd
+async def test_a_semaphore_waiter_gets_few_events(cluster, etcd, clients, order):
+    async with crowd(cluster, etcd, clients) as everyone:
+        locks = [client.semaphore("s", 4, ttl=TTL) for client in everyone]
+        await drain(cluster, await line_up(locks), 4, order)
+    assert events(cluster) <= 5 * CROWD
+
+
+async def test_many_slots_take_few_watches(cluster, etcd):
+    slots, waiters = 24, 8
+    queue = await line_up([etcd.semaphore("s", slots, ttl=TTL) for _ in range(slots + 1)])
+    before = cluster.received().messages
+    queue += await line_up([etcd.semaphore("s", slots, ttl=TTL) for _ in range(waiters)])
+    others = 4  # a watch on the own key, and the lease
+    assert cluster.received().messages - before <= waiters * (2 * MAX_WATCHES + others)
+    await drain(cluster, queue, slots, "oldest first")
+    assert events(cluster) <= 2 * waiters
+
+
+@pytest.mark.parametrize("slots", [1, 3, 9])
+async def test_admission_is_exact_with_any_lease_ids_and_withdrawals(cluster, etcd, slots):
+    async with AsyncExitStack() as stack:
+        ids = cluster.random.sample(range(1, 2**20), 28)
+        leases = [await stack.enter_async_context(etcd.lease(TTL, id=each)) for each in ids]
+        queue = await line_up([etcd.semaphore("s", slots, lease=lease) for lease in leases])
+        await drain(cluster, queue, slots, "random", gives_up=0.4)
+
+
+async def test_hung_claims_take_only_their_own_slots(etcd):
+    holders = [await etcd.semaphore("s", 4, ttl=TTL).open() for _ in range(4)]
+    for _ in range(3):
+        await plant(etcd, "s/")
+    waiter = await start(etcd.semaphore("s", 4, ttl=TTL).open())
+    for holder in holders:
+        assert await done([waiter]) == [False]
+        await holder.release()
+    assert await done([waiter]) == [True]
+
+
+async def test_a_semaphore_may_have_any_number_of_slots(etcd):
+    async with etcd.semaphore("s", 2**63), etcd.semaphore("s", 2**63, timeout=0):
+        assert await etcd.count("s/", prefix=True) == 2
+
+
+async def test_a_lock_changes_hands_without_waiting_for_watches_to_catch_up(cluster, etcd):
+    async def take_turns():
+        for _ in range(10):
+            async with etcd.lock("l", ttl=TTL):
+                await etcd.put("other", "traffic")
+
+    before = reads(cluster)
+    assert all(await done([asyncio.create_task(take_turns()) for _ in range(3)], 0.3))
+    assert reads(cluster) - before <= 3 * 30 + 5
+
+
+async def test_a_timeout_names_the_holder_that_a_withdrawal_revealed(etcd):
+    first = await etcd.lock("l", ttl=TTL).open()
+    second, third = await line_up([etcd.lock("l", ttl=TTL) for _ in range(2)])
+    waiter = await start(etcd.lock("l", ttl=TTL, timeout=1).open())
+    await first.release()
+    third[1].cancel()
+    with pytest.raises(WaitTimedOut) as caught:
+        await waiter
+    assert caught.value.holder.key == second[0].key
+
+
+# Double barriers
+
+ARRIVED = "b.barrier/arrived/"
+
+
+async def arrive(client, count, **options):
+    barrier = client.double_barrier("b", count, ttl=TTL, **options)
+    return barrier, await start(barrier.enter())
+
+
+async def leave_together(cluster, inside, order):
+    """Let the participants leave one by one, and check that none returns before the last."""
+    leaving = []
+    while inside:
+        assert not any(await done(leaving))
+        inside.remove(barrier := ORDERS[order](cluster, inside))
+        leaving.append(await start(barrier.leave()))
+    assert all(await done(leaving))
+
+
+@each_crowd
+async def test_a_double_barrier_participant_gets_few_events(cluster, etcd, clients, order):
+    async with crowd(cluster, etcd, clients) as (*early, last):
+        arrivals = [await arrive(client, CROWD) for client in early]
+        assert not any(await done([task for _, task in arrivals]))
+        arrivals.append(await arrive(last, CROWD))
+        assert all(await done([task for _, task in arrivals]))
+        await leave_together(cluster, [barrier for barrier, _ in arrivals], order)
+    assert events(cluster) <= 5 * CROWD
+
+
+async def test_a_surplus_enters_round_by_round_with_few_events(cluster, etcd):
+    waiting = [await arrive(etcd, 3) for _ in range(CROWD // 3 * 3)]
+    while waiting:
+        assert await done([task for _, task in waiting]) == [True] * 3 + [False] * len(waiting[3:])
+        await leave_together(cluster, [barrier for barrier, _ in waiting[:3]], "random")
+        del waiting[:3]
+    assert events(cluster) <= 8 * CROWD
+
+
+async def test_a_burst_of_participants_causes_few_writes(cluster, etcd):
+    async def take_part():
+        for _ in range(2):
+            async with etcd.double_barrier("b", CROWD, ttl=TTL):
+                pass
+
+    await etcd.put("warm", "up")
+    before = cluster[0]._serving.applier.index
+    assert all(await done([asyncio.create_task(take_part()) for _ in range(CROWD)], 1))
+    assert cluster[0]._serving.applier.index - before <= 2 * (3 * CROWD + 10)
+
+
+@pytest.mark.parametrize(("hung", "seconds"), [(1, STEP), (3, 2 * MIN_POLL_SECONDS + STEP)])
+async def test_a_round_starts_although_the_last_arrivals_hang(etcd, hung, seconds):
+    _, entering = await arrive(etcd, 1 + hung)
+    for _ in range(hung):
+        await plant(etcd, ARRIVED)
+    assert await done([entering], seconds) == [True]
+
+
+async def test_a_wait_does_not_time_out_if_enough_have_arrived(etcd):
+    _, entering = await arrive(etcd, 3, timeout=PROMPT)
+    for _ in range(2):
+        await plant(etcd, ARRIVED)
+    assert await done([entering]) == [True]
+
+
+@pytest.mark.parametrize("count", [6, LARGE])
+@pytest.mark.parametrize("survivors", [1, 4])
+async def test_a_round_ends_although_the_others_crash(cluster, etcd, count, survivors):
+    crashed = [await plant(etcd, ARRIVED) for _ in range(count - survivors)]
+    arrivals = [await arrive(etcd, count) for _ in range(survivors)]
+    assert all(await done([task for _, task in arrivals]))
+    leaving = [await start(barrier.leave()) for barrier, _ in arrivals]
+    for lease in reversed(crashed):
+        assert not any(await done(leaving))
+        await etcd.leases.revoke(lease)
+    assert all(await done(leaving, STEP + (2 * MIN_POLL_SECONDS if count == LARGE else 0)))
+
+
+@pytest.mark.parametrize("position", range(3))
+async def test_a_withdrawn_arrival_does_not_count(etcd, position):
+    tasks = [(await arrive(etcd, 4))[1] for _ in range(3)]
+    tasks.pop(position).cancel()
+    await asyncio.sleep(PROMPT)
+    tasks.append((await arrive(etcd, 4))[1])
+    assert not any(await done(tasks))
+    tasks.append((await arrive(etcd, 4))[1])
+    assert all(await done(tasks))
+    assert len(json.loads((await etcd.get("b.barrier/entered")).value)) == 4
+
+
+async def test_a_waiter_far_back_moves_up_when_others_withdraw(cluster, etcd):
+    inside = [(await arrive(etcd, 2))[0] for _ in range(2)]
+    waiting = [(await arrive(etcd, 2))[1] for _ in range(9)]
+    while len(waiting) > 2:
+        waiting.pop(cluster.random.randrange(len(waiting) - 1)).cancel()
+        assert not any(await done(waiting))
+    await leave_together(cluster, inside, "random")
+    assert all(await done(waiting))
+
+
+async def test_a_waiter_whose_key_is_deleted_raises(etcd):
+    _, entering = await arrive(etcd, 3)
+    await etcd.delete(ARRIVED, prefix=True)
+    with pytest.raises(ClaimLost):
+        await done([entering])
+
+
+async def test_an_outage_ends_in_a_timeout(cluster, etcd):
+    _, entering = await arrive(etcd, 3, timeout=10)
+    with outage(cluster), pytest.raises(WaitTimedOut, match="with 1 of 3 participants"):
+        await done([entering], 12)
+
+
+async def test_leaving_times_out(etcd):
+    await plant(etcd, ARRIVED)
+    barrier, entering = await arrive(etcd, 2, timeout=3)
+    await entering
+    with raises_after(3, WaitTimedOut, match="other participants"):
+        await barrier.leave()
+
+
+# Lost history
+
+
+async def test_waiters_catch_up_after_a_compaction(cluster, etcd, direct):
+    claims = [await plant(direct, "s/") for _ in range(5)]
+    waiter = await start(etcd.semaphore("s", 2, ttl=TTL).open())
+    barrier, entering = await arrive(etcd, 3)
+
+    async def unseen(*changes):
+        with outage(cluster):
+            results = [await change for change in changes]
+            await direct.put("later", "write")
+            await cluster.compact()
+        return results
+
+    others = await unseen(
+        plant(direct, ARRIVED), plant(direct, ARRIVED), *map(direct.leases.revoke, claims[:4])
+    )
+    assert all(await done([waiter, entering], RECONNECT))
+    leaving = await start(barrier.leave())
+    await unseen(*map(direct.leases.revoke, others[:2]))
+    assert await done([leaving], RECONNECT) == [True]
+
+
+@pytest.mark.parametrize("bump", [0, 1000])
+async def test_a_restore_takes_a_waiter_back_to_the_earlier_round(cluster, etcd, direct, bump):
+    first = await plant(direct, ARRIVED)
+    inside, entering = await arrive(direct, 2)
+    await entering
+    _, late = await arrive(etcd, 2)
+    snapshot = await cluster.snapshot()
+    await direct.leases.revoke(first)
+    _, lost = await arrive(etcd, 2)
+    await cluster.restore(snapshot, bump_revision=bump)
+    with pytest.raises(ClaimLost):
+        await done([lost], 10)
+    _, partner = await arrive(etcd, 2)
+    leaving = await start(inside.leave())
+    assert not any(await done([late, partner, leaving])), "the first participant is back"
+    await direct.leases.revoke(first)
+    assert all(await done([late, partner, leaving]))
