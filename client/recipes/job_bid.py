@@ -15,8 +15,9 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from ...protos.errors import TOO_MANY_OPS
+from ...protos.etcdserverpb import Compare, PutRequest, RequestOp
 from ..errors import Refused, RequestTooLarge
-from ..operations.compare import Compare, mod_revision, value, version
+from ..operations.compare import mod_revision, value, version
 from ..operations.txn import Op, Txn, delete, get, put
 from ..results import KeyValue, RangeResult, TxnResult
 from .job_keys import FreeJob, JobKeys, Note, Taken
@@ -63,15 +64,34 @@ class Bid:
         claims = get(*self.claim_range)
         if not self.is_wide:
             job = self.jobs[0]
-            reads = claims, *self._reads(job)
-            return Txn((*self._is_free(job), *none_due), (*self._writes(job), *reads), reads)
-        chain: tuple[Txn, ...] = ()
-        for job in reversed(self.jobs):
-            # Nested, these count as one operation toward the limit of the levels below.
-            take = Txn((), (*self._writes(job), *self._reads(job)))
-            chain = (Txn(self._is_free(job), (take,), chain),)
+            claim, key = self.keys.claims + job.id, self.keys.jobs + job.id
+            is_free = version(claim) == 0, mod_revision(key) == job.mod_revision
+            writes = put(claim, self.worker, lease=self.lease_id), put(key, ignore_value=True)
+            reads = claims, get(key), *map(get, self.keys.side_keys_of(job.id))
+            return Txn((*is_free, *none_due), (*writes, *reads), reads)
         is_new = mod_revision(self._cutoff_key) < self.revision + 1
-        return Txn((is_new,), (Txn(none_due, chain), self._cutoff(), claims), (claims,))
+        return Txn((is_new,), (Txn(none_due, (self._chain(),)), self._cutoff(), claims), (claims,))
+
+    def _chain(self) -> Op:
+        """Nest one transaction per job in the failure branch of the previous one.
+
+        The messages are built in place, because Txn objects would take several times the CPU.
+        """
+        chain, claims, jobs = RequestOp(), self.keys.claims, self.keys.jobs
+        txn = None
+        for job in self.jobs:
+            txn = (chain if txn is None else txn.failure.add()).request_txn
+            claim, key = claims + job.id, jobs + job.id
+            # The claim comes first, so that etcd need not load a job that is claimed.
+            txn.compare.add(key=claim, target=Compare.VERSION, version=0)
+            txn.compare.add(key=key, target=Compare.MOD, mod_revision=job.mod_revision)
+            # Nested, these count as one operation toward the limit of the levels below.
+            add = txn.success.add().request_txn.success.add
+            add(request_put=PutRequest(key=claim, value=self.worker, lease=self.lease_id))
+            add(request_put=PutRequest(key=key, ignore_value=True))
+            for read in key, *self.keys.side_keys_of(job.id):
+                add().request_range.key = read
+        return Op(chain)
 
     @property
     def _cutoff_key(self) -> bytes:
@@ -79,17 +99,6 @@ class Bid:
 
     def _cutoff(self) -> Op:
         return put(self._cutoff_key, lease=self.lease_id)
-
-    def _is_free(self, job: FreeJob) -> tuple[Compare, Compare]:
-        is_unclaimed = version(self.keys.claims + job.id) == 0  # first, to save loading the job
-        return is_unclaimed, mod_revision(self.keys.jobs + job.id) == job.mod_revision
-
-    def _writes(self, job: FreeJob) -> tuple[Op, Op]:
-        claim = put(self.keys.claims + job.id, self.worker, lease=self.lease_id)
-        return claim, put(self.keys.jobs + job.id, ignore_value=True)
-
-    def _reads(self, job: FreeJob) -> tuple[Op, ...]:
-        return get(self.keys.jobs + job.id), *map(get, self.keys.side_keys_of(job.id))
 
     def outcome(self, response: TxnResult) -> Outcome:
         """Interpret a response. The claim may be from an attempt whose response was lost."""

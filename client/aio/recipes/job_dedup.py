@@ -27,8 +27,7 @@ async def _exists(kv: AsyncKV, keys: JobKeys, job_id: bytes, revision: int) -> b
     """Return whether a job was under ``jobs/`` or ``later/`` at a revision."""
 
     async def has_key(due: float | None) -> bool:
-        found = await kv.range(keys.key_of(job_id, due), keys_only=True, revision=revision)
-        return bool(found.kvs)
+        return await kv.count(keys.key_of(job_id, due), revision=revision) > 0
 
     if await has_key(None):
         return True

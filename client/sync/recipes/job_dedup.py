@@ -28,8 +28,7 @@ def _exists(kv: KV, keys: JobKeys, job_id: bytes, revision: int) -> bool:
     """Return whether a job was under ``jobs/`` or ``later/`` at a revision."""
 
     def has_key(due: float | None) -> bool:
-        found = kv.range(keys.key_of(job_id, due), keys_only=True, revision=revision)
-        return bool(found.kvs)
+        return kv.count(keys.key_of(job_id, due), revision=revision) > 0
 
     if has_key(None):
         return True
