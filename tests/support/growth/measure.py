@@ -65,7 +65,8 @@ class Run:
 
     async def client(self) -> AsyncClient:
         """Return a new client that has paid its one-time costs, such as its marker lease."""
-        self._clients.append(etcd := AsyncClient(self.cluster.endpoints))
+        options = {"stream_check_interval": 0}  # these depend on time, not on operations
+        self._clients.append(etcd := AsyncClient(self.cluster.endpoints, balancer_options=options))
         await etcd.put("warm", "", retry="exactly_once")
         return etcd
 
