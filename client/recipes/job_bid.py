@@ -16,7 +16,7 @@ from typing import Final
 
 from ...protos.errors import TOO_MANY_OPS
 from ...protos.etcdserverpb import Compare, PutRequest, RequestOp
-from ..errors import Refused, RequestTooLarge
+from ..errors import CallError, PermissionDenied, RequestTooLarge
 from ..operations.compare import mod_revision, value, version
 from ..operations.txn import Op, Txn, delete, get, put
 from ..results import KeyValue, RangeResult, TxnResult
@@ -161,9 +161,9 @@ class Outcome:
         return self.won is None and not self.lost
 
 
-def is_too_large(error: Refused) -> bool:
-    """Return whether a request exceeds ``--max-request-bytes`` or ``--max-txn-ops``."""
-    return isinstance(error, RequestTooLarge) or error.text == TOO_MANY_OPS.text
+def needs_fewer_jobs(error: CallError) -> bool:
+    """Return whether a wide bid exceeds the server's limits, or its user may not write a cutoff."""
+    return isinstance(error, RequestTooLarge | PermissionDenied) or error.text == TOO_MANY_OPS.text
 
 
 def _read_keys(response: TxnResult) -> Iterator[KeyValue]:

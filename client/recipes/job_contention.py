@@ -44,6 +44,8 @@ class Turn:
     crowd: float
     rank: float
     """The expected number of workers that come first."""
+    wins: int
+    """The client's wins so far. Losing to a worker of the same client says nothing of others."""
 
 
 class Contention:
@@ -53,18 +55,23 @@ class Contention:
         self._random = random
         self.width = 1
         """The number of jobs to list in the next bid."""
-        self._max_width = MAX_WIDTH
+        self.max_width = MAX_WIDTH
+        """The number of jobs in the widest bid that the server accepts."""
         self._unused_bidders: list[int] = []
         self._bidders = 0
         self._crowd = 0.0
         """The number of clients with idle workers, each assumed to have as many as this one."""
         self._arrival_revision = 0
         self.has_arrived = False
+        self._wins = 0
         self._latency_seconds = MAX_LATENCY_SECONDS
         """The time until other workers see a claim."""
+        self._race_seconds = 0.0
+        """The longest of the recent races, which corrects a latency from a slower time."""
 
-    def note_write(self, seconds: float) -> None:
-        self._latency_seconds = min(seconds, MAX_LATENCY_SECONDS)
+    def note_latency(self, seconds: float) -> None:
+        """Record the time that it took to read the queue and write."""
+        self._latency_seconds, self._race_seconds = min(seconds, MAX_LATENCY_SECONDS), 0.0
 
     # With a backlog
 
@@ -81,18 +88,10 @@ class Contention:
         finally:
             self._unused_bidders.append(bidder)
 
-    def note_bid(self, width: int, passed: int, seconds: float) -> None:
+    def note_bid(self, width: int, passed: int) -> None:
         """Record a bid for ``width`` jobs, of which other workers got the first ``passed``."""
-        self.note_write(seconds)
         wanted = 4 * width if passed == width else 2 * passed + 1
-        self.width = min(max(wanted, self.width * 7 // 8), self._max_width)
-
-    def note_too_large(self, width: int) -> None:
-        """Record that the server's limits do not allow a bid for this many jobs."""
-        self.width = self._max_width = width // 2
-
-    def is_widest(self, width: int) -> bool:
-        return width >= self._max_width
+        self.width = min(max(wanted, self.width * 7 // 8), self.max_width)
 
     def backoff_seconds(self, losses: int) -> float:
         """Return the delay after a run of lost races that a wider request cannot prevent."""
@@ -113,23 +112,25 @@ class Contention:
     def draw(self, keys: set[bytes], now: float) -> Turn:
         """Enter the race for jobs that have become ready."""
         crowd, searches = max(self._crowd, 1.0), self._bidders - len(self._unused_bidders)
-        return Turn(keys, now, crowd, self._random.random() * crowd * searches)
+        return Turn(keys, now, crowd, self._random.random() * crowd * searches, self._wins)
 
     def starts_at(self, turn: Turn, jobs: int) -> float:
         """Return the time of a worker's turn while this many jobs are ready."""
         steps = math.log(max(turn.rank / jobs, 1.0), 4)
-        return turn.started + steps * STEP_LATENCIES * self._latency_seconds
+        latency = min(self._latency_seconds, self._race_seconds or math.inf)
+        return turn.started + steps * STEP_LATENCIES * latency
 
     def note_turn(self, turn: Turn, *, is_won: bool) -> None:
         """Record the result of a turn. In a win, none of the ``turn.rank`` others came first."""
         if is_won:
+            self._wins += 1
             self._crowd = max(turn.crowd / max(turn.rank, 1.0) / 4, 1.0)
-        else:
+        elif self._wins == turn.wins:
             self._crowd = min(2 * turn.crowd, MAX_CROWD)
 
     def note_standing_down(self, seconds: float) -> None:
         """Record that other workers claimed the jobs of a race within this time."""
-        self._latency_seconds = min(seconds, self._latency_seconds)
+        self._race_seconds = max(seconds, self._race_seconds * 7 / 8)
 
 
 class Contentions:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Final
@@ -10,17 +11,16 @@ from ....base import environment
 from ...error_handler.retry_modes import is_outage
 from ...errors import CallError, Refused, WaitTimedOut
 from ...operations.txn import Txn, commit_until_known, delete, get, put
-from ...recipes.job_bid import Outcome, is_too_large
+from ...recipes.job_bid import Outcome, needs_fewer_jobs
 from ...recipes.job_contention import Contentions, Turn
 from ...recipes.job_keys import FreeJob, JobKeys
 from ...recipes.job_outlook import Outlook
 from ...results import RangeResult, TxnResult
-from ...runtime.async_waiting import shielded, sleep
+from ...runtime.async_waiting import sleep
 from ...runtime.clock import monotonic
 from ...streams.watch import EventType
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.watches import watch_after
-from ..watch import AsyncWatch
 
 FIRST_JOBS: Final = 16
 """The minimum number of unclaimed jobs to read."""
@@ -28,6 +28,8 @@ DUE_JOBS: Final = 32
 """Due jobs to move per transaction. Each uses two of etcd's 128 operations."""
 CLOCK_SECONDS: Final = 10.0
 """Interval at which a waiting worker checks for wall-clock jumps. This sends no request."""
+MIN_TIMEOUT_SECONDS: Final = 0.05
+"""The time for a write at the end of a wait."""
 
 
 class AsyncJobSearch:
@@ -60,18 +62,19 @@ class AsyncJobSearch:
         self._read_seconds = 0.0
         """The time that it last took to read the queue."""
         self._bidder = 0
-        self._turn: Turn | None = None
 
     async def run(self, deadline: float) -> None:
         """Claim the first job that is free and due, or wait for one."""
         with self._contention.bidder() as self._bidder:
             outlook = await self._take_free()
             if outlook is not None and not self._contention.has_arrived and monotonic() < deadline:
-                await self._arrive()
+                await self._arrive(deadline)
                 outlook = await self._take_free()  # so that the watch skips a fleet's arrivals
-            while outlook is not None and not await self._take_next(outlook, deadline):
-                outlook = await self._take_free()
-                self._end_turn(is_won=outlook is None)
+            while outlook is not None:
+                turn = await self._wait_for_turn(outlook, deadline)
+                outlook = await self._take_free()  # a lagging watch may hide a more urgent job
+                if turn is not None:
+                    self._contention.note_turn(turn, is_won=outlook is None)
 
     # Jobs that are in the queue
 
@@ -90,7 +93,7 @@ class AsyncJobSearch:
                 if not outcome.is_void:
                     if not (outlook.has_free or outlook.has_more):
                         return outlook
-                    if self._contention.is_widest(len(outcome.lost)):
+                    if len(outcome.lost) >= self._contention.max_width:
                         losses += 1
                         await sleep(self._contention.backoff_seconds(losses))
                     continue
@@ -111,19 +114,25 @@ class AsyncJobSearch:
 
     async def _bid(self, outlook: Outlook, now: float | None) -> Outcome:
         """Bid for the first free jobs, and discard from the view those that have changed."""
+        contention = self._contention
+        jobs = wanted = outlook.free(contention.width)
         while True:
-            jobs, start = outlook.free(self._contention.width), monotonic()
+            start = monotonic()
             try:
                 outcome = await self._claim(jobs, outlook.revision, self._bidder, now)
-            except Refused as error:
-                if len(jobs) == 1 or not is_too_large(error):
+                break
+            except CallError as error:
+                if len(jobs) == 1 or not needs_fewer_jobs(error):
+                    contention.width = 1  # during an alarm, etcd logs each failed request in full
                     raise
-                self._contention.note_too_large(len(jobs))
-            else:
-                passed = jobs.index(outcome.won) if outcome.won else len(outcome.lost)
-                self._contention.note_bid(len(jobs), passed, monotonic() - start)
-                outlook.discard(jobs[: passed + 1] if outcome.won else outcome.lost)
-                return outcome
+                jobs = jobs[: len(jobs) // 2]
+        if jobs != wanted:
+            contention.max_width = len(jobs)
+        passed = jobs.index(outcome.won) if outcome.won else len(outcome.lost)
+        contention.note_bid(len(jobs), passed)
+        contention.note_latency(self._read_seconds + monotonic() - start)
+        outlook.discard(jobs[: passed + 1] if outcome.won else outcome.lost)
+        return outcome
 
     async def _admit_due(self, now: float) -> None:
         """Move all due jobs to the ready jobs, so that priorities apply across both."""
@@ -142,70 +151,52 @@ class AsyncJobSearch:
 
     # Jobs that arrive
 
-    async def _take_next(self, outlook: Outlook, deadline: float) -> bool:
-        """Wait for a job and claim it. Return False if the queue must be read again."""
-        prefix = self._keys.prefix
-        async with watch_after(self._core, outlook.revision, prefix, prefix=True) as watch:
-            while await self._wait_for_turn(watch, outlook, deadline):
-                now = environment.wall_time()
-                if outlook.next_due <= now or not outlook.has_free:
-                    break
-                outcome = await self._bid(outlook, now)
-                if outcome.is_void:
-                    break
-                self._end_turn(is_won=outcome.won is not None)
-                if outcome.taken:
-                    return True
-        return False
-
-    @shielded
-    async def _arrive(self) -> None:
+    async def _arrive(self, deadline: float) -> None:
         """Let the idle workers count this client. If this fails, they learn from a race."""
         key, start = self._keys.arrival, monotonic()
         self._contention.has_arrived = True
         with suppress(CallError):
-            response = await self._commit(Txn().then(get(key), put(key, lease=self._lease_id)))
-            self._contention.note_write(monotonic() - start)
+            arrival = Txn().then(get(key), put(key, lease=self._lease_id))
+            response = await self._commit(arrival, deadline)
+            self._contention.note_latency(self._read_seconds + monotonic() - start)
             if isinstance(found := response.responses[0], RangeResult) and found.kvs:
                 self._contention.note_arrivals(found[0].version, response.revision)
-            await self._commit(Txn().then(delete(key)))
+            await self._commit(Txn().then(delete(key)), deadline)
 
-    async def _wait_for_turn(self, watch: AsyncWatch, outlook: Outlook, deadline: float) -> bool:
-        """Update the view until it is time to try a job. Return False if the view is unusable."""
-        while not outlook.is_exhausted:
-            now = environment.wall_time()
-            ready = outlook.ready(now)
-            if self._turn is not None and self._turn.keys.isdisjoint(ready):
-                seconds = max(monotonic() - self._turn.started, self._read_seconds)
-                self._contention.note_standing_down(seconds)
-                self._turn = None
-            if ready:
-                self._turn = self._turn or self._contention.draw(ready, monotonic())
-                seconds = self._contention.starts_at(self._turn, len(ready)) - monotonic()
-            else:
-                seconds = min(outlook.next_due - now, CLOCK_SECONDS)
-            left = deadline - monotonic()
-            try:
-                batch = await watch.next_batch(min(seconds, left))
-            except WaitTimedOut:
+    async def _wait_for_turn(self, outlook: Outlook, deadline: float) -> Turn | None:
+        """Wait until it is time to try a job, or return None if the view has become unusable."""
+        keys, contention, turn = self._keys, self._contention, None
+        async with watch_after(self._core, outlook.revision, keys.prefix, prefix=True) as watch:
+            while not outlook.is_exhausted:
+                now = environment.wall_time()
+                ready = outlook.ready(now)
+                if turn is not None and turn.keys.isdisjoint(ready):
+                    seconds = monotonic() - turn.started
+                    contention.note_standing_down(max(seconds, self._read_seconds))
+                    turn = None
                 if ready:
-                    return True
-                if left > seconds:
-                    continue
-                name = self._keys.prefix.decode(errors="replace")
-                raise WaitTimedOut(f"timed out waiting for a job in {name}") from None
-            if batch is None or batch.is_progress:  # a restore may have changed the queue
-                break
-            outlook.apply(batch)
-            if batch.events[0].key == self._keys.arrival and batch.events[0].type is EventType.PUT:
-                self._contention.note_arrivals(1, batch.revision)
-        self._turn = None
-        return False
+                    turn = turn or contention.draw(ready, monotonic())
+                    seconds = contention.starts_at(turn, len(ready)) - monotonic()
+                else:
+                    seconds = min(outlook.next_due - now, CLOCK_SECONDS)
+                left = deadline - monotonic()
+                try:
+                    batch = await watch.next_batch(min(seconds, left))
+                except WaitTimedOut:
+                    if ready:
+                        return turn
+                    if left > seconds:
+                        continue
+                    name = keys.prefix.decode(errors="replace")
+                    raise WaitTimedOut(f"timed out waiting for a job in {name}") from None
+                if batch is None or batch.is_progress:  # a restore may have changed the queue
+                    break
+                outlook.apply(batch)
+                if batch.events[0].key == keys.arrival and batch.events[0].type is EventType.PUT:
+                    contention.note_arrivals(1, batch.revision)
+        return None
 
-    def _end_turn(self, *, is_won: bool) -> None:
-        if self._turn is not None:
-            self._contention.note_turn(self._turn, is_won=is_won)
-            self._turn = None
-
-    async def _commit(self, txn: Txn) -> TxnResult:
-        return await self._core.run_operation(commit_until_known, txn, None)
+    async def _commit(self, txn: Txn, deadline: float = math.inf) -> TxnResult:
+        caller = self._core.caller
+        seconds = min(caller.timeout_seconds, max(deadline - monotonic(), MIN_TIMEOUT_SECONDS))
+        return await self._core.run_operation(commit_until_known, txn, seconds)

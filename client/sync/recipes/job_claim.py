@@ -25,7 +25,7 @@ from ...errors import (
     RequestTooLarge,
 )
 from ...operations.txn import Txn, commit_until_known
-from ...recipes.job_bid import Bid, Outcome
+from ...recipes.job_bid import Bid, Outcome, needs_fewer_jobs
 from ...recipes.job_keys import FreeJob, JobKeys, Taken, is_lost, new_worker_id
 from ...recipes.job_rules import WORKER_LOST, RetryRules
 from ...results import TxnResult
@@ -71,7 +71,7 @@ class JobClaim:
         self.lost: JobLoss | None = None
         self._last_bid: Bid | None = None
         self._pending: Bid | None = None
-        """The last bid, or None if it can have no effect."""
+        """The bid to withdraw if the application never gets its job."""
         self._on_close: Callable[[], Txn] | None = None
         """Builds the transaction to commit if the client closes. None while unregistered."""
 
@@ -152,7 +152,11 @@ class JobClaim:
 
     def _withdraw_last(self) -> None:
         if self._pending is not None:
-            self._give_up(self._pending.withdrawal(), None)
+            try:
+                self._give_up(self._pending.withdrawal(), None)
+            except Refused as error:  # the server then rejects the bid too
+                if not (self._pending.is_wide and needs_fewer_jobs(error)):
+                    raise
             self._note_release()
             self._set_pending(None)
 

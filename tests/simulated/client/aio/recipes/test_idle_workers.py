@@ -2,7 +2,9 @@
 
 import asyncio
 
-from etcd_pinwheel import AsyncClient
+import pytest
+
+from etcd_pinwheel import AsyncClient, WaitTimedOut
 from tests.support.faults.simulated import simulated
 
 pytestmark = simulated(size=1)
@@ -49,3 +51,11 @@ async def test_the_last_worker_takes_a_job_although_the_others_have_hung(cluster
     hung.pause()
     await etcd.queue("q").put("x")
     assert (await asyncio.wait_for(last, 20 * FSYNC_SECONDS)).text == "x"
+
+
+async def test_a_slow_disk_does_not_prolong_the_first_wait(cluster, etcd):
+    async with etcd.lease(TTL) as lease:
+        cluster[0].slow_disk(3)
+        with pytest.raises(WaitTimedOut):
+            await asyncio.wait_for(etcd.queue("q").take(lease=lease, timeout=0.2).open(), 0.4)
+        cluster[0].slow_disk(0)

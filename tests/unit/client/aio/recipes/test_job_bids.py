@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from etcd_pinwheel import LeaseNotFound, RequestTooLarge, WaitTimedOut
+from etcd_pinwheel import LeaseNotFound, NoSpace, PermissionDenied, RequestTooLarge, WaitTimedOut
 from etcd_pinwheel.client.recipes.job_bid import MAX_WIDTH, Bid
 from etcd_pinwheel.client.recipes.job_contention import Contentions
 from etcd_pinwheel.client.recipes.job_keys import FreeJob
@@ -133,20 +133,33 @@ def test_withdrawing_a_wide_bid_after_its_lease_has_ended_is_no_failure(contende
     assert (taking.cancelled(), logged) == (True, [])
 
 
-@pytest.mark.parametrize("limit", ["operations", "bytes"])
+@pytest.mark.parametrize("limit", ["operations", "bytes", "permissions"])
 def test_bids_shrink_to_the_limits_of_the_server(contended, monkeypatch, limit):
     def reject_large(request):
         if request.message.ByteSize() < 2000:
             return contended.core.answer(request)
         return contended.core.fail(request, RequestTooLarge("large", code=Code.INVALID_ARGUMENT))
 
-    if limit == "bytes":
-        contended.fate = reject_large
+    def deny_cutoffs(request):
+        if b"cutoffs/" not in request.message.SerializeToString():
+            return contended.core.answer(request)
+        return contended.core.fail(request, PermissionDenied("denied", code=Code.PERMISSION_DENIED))
+
+    if limit != "operations":
+        contended.fate = reject_large if limit == "bytes" else deny_cutoffs
     else:
         monkeypatch.setattr(fake_store, "MAX_TXN_OPS", 8)
     assert contended.take(contended.queue()).text == "0"
     contended.sent.clear()
     assert (contended.take(contended.queue()).text, len(txns(contended))) == ("1", 1)
+
+
+def test_a_worker_makes_narrow_bids_while_the_store_is_full(contended):
+    full = NoSpace("full", code=Code.RESOURCE_EXHAUSTED, attempts=1)
+    contended.on_next_txn(lambda request: contended.core.fail(request, full))
+    assert contended.take(contended.queue()).text == "0"
+    wide, narrow = txns(contended)
+    assert wide.ByteSize() > 10 * narrow.ByteSize()
 
 
 def test_bids_narrow_again_and_reuse_their_key_when_the_rivals_are_gone(contended):
@@ -172,7 +185,7 @@ def test_workers_on_one_lease_do_not_void_each_others_bids(contended):
 # Idle workers
 
 
-def test_a_lone_worker_claims_a_new_job_at_once_and_without_reading(harness):
+def test_a_lone_worker_claims_a_new_job_at_once(harness):
     lease = harness.lease()
     for _ in range(3):
         taking = harness.begin(harness.queue().take(lease=lease).open())
@@ -180,7 +193,7 @@ def test_a_lone_worker_claims_a_new_job_at_once_and_without_reading(harness):
         harness.sent.clear()
         harness.put("x")
         harness.flow()
-        assert (taking.done(), len(harness.sent), harness.loop.now) == (True, 1, 0)
+        assert (taking.done(), len(harness.sent), harness.loop.now) == (True, 3, 0)
         harness.leave(taking.result())
 
 
@@ -194,13 +207,15 @@ def test_polling_an_empty_queue_writes_only_for_the_first_wait(harness):
     assert (writes, harness.folders) == ([0, 2, 0], [])
 
 
-def test_an_idle_worker_takes_the_most_urgent_of_the_jobs_that_it_has_seen(harness):
+def test_an_idle_worker_takes_an_urgent_job_that_its_watch_has_not_delivered_yet(harness):
     taking = harness.begin(harness.queue().take(ttl=TTL).open())
-    later = [(KEYS.key_of(b"%04x-0-0" % n, None), b"%d" % n) for n in (5, 1, 3)]
-    puts = [{"request_put": {"key": key, "value": value}} for key, value in later]
-    harness.store.answer(TxnRequest(success=puts))
+    harness.put("bulk", priority=1)
+    (watch,) = harness.core.watches.watches.values()
+    assert harness.core.watches.deliver(watch)
+    harness.loop.run_for(0)
+    harness.put("urgent")
     harness.flow()
-    assert taking.result().text == "1"
+    assert taking.result().text == "urgent"
 
 
 def test_an_idle_worker_finds_a_delayed_job_that_it_could_not_keep_track_of(harness):
