@@ -11,9 +11,11 @@ from typing import Final, NamedTuple, Self
 from ....base import environment
 from ...arguments import Duration, flag, wait_seconds, whole_number
 from ...arguments import revision as to_revision
+from ...error_handler.retry_modes import is_outage
 from ...errors import (
     ClientClosed,
     Compacted,
+    EtcdError,
     FutureRevision,
     HistoryLost,
     InvalidArgument,
@@ -159,10 +161,16 @@ class AsyncMirrorMaker:
             is_idle = monotonic() - since >= idle_seconds
             if self._has_reached(target, is_idle=is_idle):
                 return
-            if is_idle and target.changed_at is None:  # the source may not report progress
-                left = max(0.0, min(read_seconds, deadline - monotonic()))
-                target = await self._target(left, finds_last_put=True)
-                continue
+            left = min(read_seconds, deadline - monotonic())
+            if is_idle and left > 0 and self._needs_last_put(target):
+                try:
+                    later = await self._target(left, finds_last_put=True)
+                except EtcdError as error:
+                    if not is_outage(error):
+                        raise
+                else:
+                    target = later._replace(revision=target.revision)
+                    continue
             if (watch := self._watch) is not None:
                 await watch.request_progress()
             await self._wait_for_update(deadline, idle_seconds)
@@ -518,6 +526,13 @@ class AsyncMirrorMaker:
             return reached >= target.revision or (
                 is_idle and has_puts and progress.keys == target.keys
             )
+
+    def _needs_last_put(self, target: _Target) -> bool:
+        """Return whether only a scan can end a wait, because the source reports no progress."""
+        with self._condition:
+            progress = self._copy.progress
+            has_all_keys = progress.next_key is None and progress.keys == target.keys
+        return has_all_keys and target.changed_at is None
 
     def _report(self, error: Exception) -> None:
         events.recipe_error(f"mirror of {self._description}", error)

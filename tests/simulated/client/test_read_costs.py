@@ -1,10 +1,14 @@
 """The number of values that reads make etcd load. See test_cache_checks.py for watch caches."""
 
+import asyncio
+
 import pytest
 
+from etcd_pinwheel import WaitTimedOut
 from etcd_pinwheel.client.aio.recipes import mirror_copy
+from etcd_pinwheel.client.streams import progress
 from tests.support.client.read_costs import ReadCosts
-from tests.support.faults.simulated import simulated
+from tests.support.faults.simulated import PROMPT, outage, simulated
 
 pytestmark = simulated(size=1)
 
@@ -61,3 +65,23 @@ async def test_a_mirror_maker_checks_the_destination_in_pages(connect, direct, m
     etcd = connect(interceptors=[costs := ReadCosts()])
     async with direct.make_mirror(etcd, prefix="a/", dest_prefix="b/", overwrite=True):
         assert max(costs.loaded) == 4
+
+
+@pytest.mark.parametrize("resets", [False, True])
+async def test_an_outage_before_a_mirror_makers_scan_only_delays_sync(
+    cluster, connect, direct, monkeypatch, resets
+):
+    monkeypatch.setattr(progress, "answers_in_order", lambda _: False)
+    etcd = connect(timeout=2)
+    await fill(etcd, "a/")
+    async with etcd.make_mirror(direct, prefix="a/", dest_prefix="b/") as mirror:
+        await mirror.sync()
+        await etcd.put("x")
+        patient = asyncio.create_task(mirror.sync())
+        hurried = asyncio.create_task(mirror.sync(timeout=5))
+        await asyncio.sleep(PROMPT)
+        with outage(cluster, resets=resets):
+            with pytest.raises(WaitTimedOut):
+                await hurried
+            assert not patient.done()
+        await patient
