@@ -13,7 +13,7 @@ from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakKeyDictionary
 
 from ...arguments import Duration, in_seconds, wait_seconds
-from ...errors import Compacted, FutureRevision, InvalidArgument, WaitTimedOut
+from ...errors import Compacted, FutureRevision, InvalidArgument, TimedOut, WaitTimedOut
 from ...keys import bytes_of, text_of, to_range
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
@@ -34,6 +34,8 @@ T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.5
 """Jittered, because thousands of caches lose their watch at once when a cluster is restored."""
+CHECK_INTERVAL_SECONDS: Final = 600.0
+"""etcd's default interval between progress notifications, each of which makes a cache check."""
 
 
 class AsyncLiveView(Mapping[TextKey, V]):
@@ -68,6 +70,9 @@ class AsyncLiveView(Mapping[TextKey, V]):
         """The latest load that is known to predate a restore."""
         self._newest_loaded: KeyValue | None = None
         """The most recently modified key of the latest load, which a restore would lose first."""
+        self._requests_progress = False
+        """Whether :meth:`sync` has requested progress, so that not all of it is periodic."""
+        self._checked_at = monotonic()
         self._callback_worker: Background | None = None
         """Runs the callbacks separately, so that a slow callback cannot stall the watch."""
         self._watch: AsyncWatch | None = None
@@ -173,16 +178,34 @@ class AsyncLiveView(Mapping[TextKey, V]):
         )
         if latest.revision < known_revision:  # the read is linearizable, so this is a restore
             await self._discard_load(load)
-        needed: dict[int, int] = {}  # the revision with every put, by load
+        scanned_load, last_put = -1, 0
+        unread: list[tuple[bytes, bytes]] = []
         while True:
-            version, load = self._version, self._loads
+            version = self._version
             if not self._is_load_lost and self._covers(latest):
-                if self.revision >= needed.get(load, latest.revision):
+                if self.revision >= latest.revision:
                     return
-                if load not in needed:
-                    needed[load] = await self._last_put(self.revision, latest.revision, deadline)
+                if scanned_load != self._loads:
+                    scanned_load, last_put, unread = self._loads, self.revision, self._slices()
+                    if len(unread) > 1:
+                        await self._request_progress()  # usually ends the scan after one slice
+                if unread:
+                    left = self._seconds_until(deadline)
+                    try:
+                        found = await self._scan(*unread.pop(), last_put, latest.revision, left)
+                    except TimedOut as error:
+                        raise WaitTimedOut(f"timed out waiting for {self!r}") from error
+                    last_put = found[0].mod_revision if found.kvs else last_put
                     continue
+                if self.revision >= last_put:
+                    return
             await self._next_version(version, deadline)
+
+    async def _request_progress(self) -> None:
+        """Ask the watch to advance the cache's revision. Not every server responds."""
+        if (watch := self._watch) is not None:
+            self._requests_progress = True
+            await watch.request_progress()
 
     async def _resync(self, seconds: float) -> None:
         await self.sync(timeout=seconds)
@@ -203,30 +226,31 @@ class AsyncLiveView(Mapping[TextKey, V]):
         """Return whether the cache is as recent as a read of the prefix, if it has all puts."""
         return self.revision >= latest.revision or self._contents.count == latest.count
 
-    async def _last_put(self, after: int, revision: int, deadline: float | None = None) -> int:
-        """Return the highest mod_revision of the keys at ``revision``, but at least ``after``.
-
-        This is expensive: etcd 3.7 reads every key from its index, and older releases load every
-        value. Reading one slice at a time bounds the memory that they need.
-        """
-        last = after
-        whole = to_range(self._prefix, None, self._is_prefix, False)
+    def _slices(self) -> list[tuple[bytes, bytes]]:
+        """Split the prefix for :meth:`_scan`, to bound the memory that etcd needs at a time."""
         with self._condition:
             keys = list(self._contents.revisions)
-        for start, end in slices(*whole, keys):
-            found = await self._kv.range(
-                start,
-                end or None,
-                revision=revision,
-                min_mod_revision=last + 1,  # etcd sorts only the keys that pass, usually none
-                sort_by="mod_revision",
-                order="descend",
-                limit=1,
-                keys_only=True,
-                timeout=None if deadline is None else self._seconds_until(deadline),
-            )
-            last = found[0].mod_revision if found.kvs else last
-        return last
+        return slices(*to_range(self._prefix, None, self._is_prefix, False), keys)
+
+    async def _scan(
+        self, start: bytes, end: bytes, after: int, revision: int, seconds: float | None = None
+    ) -> RangeResult:
+        """Read a slice's key count at ``revision``, and its last put if that is after ``after``.
+
+        This is expensive: etcd 3.7 reads every key from its index, and older releases load every
+        value.
+        """
+        return await self._kv.range(
+            start,
+            end or None,
+            revision=revision,
+            min_mod_revision=after + 1,  # etcd sorts only the keys that pass, usually none
+            sort_by="mod_revision",
+            order="descend",
+            limit=1,
+            keys_only=True,
+            timeout=seconds,
+        )
 
     def _seconds_until(self, deadline: float) -> float:
         """Return the time left for a request of :meth:`sync`. Raises WaitTimedOut."""
@@ -413,8 +437,11 @@ class AsyncLiveView(Mapping[TextKey, V]):
         self._update(lambda now: contents.apply(batch, now))
         if not batch.is_progress:
             return True
-        quiet_after = batch.quiet_after if isinstance(batch, Resumption) else self.revision
-        return await self._is_still_valid(quiet_after)
+        if isinstance(batch, Resumption):
+            return await self._is_still_valid(batch.quiet_after)
+        if self._requests_progress and monotonic() < self._checked_at + CHECK_INTERVAL_SECONDS:
+            return True
+        return await self._is_still_valid(self.revision)
 
     async def _is_still_valid(self, quiet_after: int) -> bool:
         """Check the cache against the store at the same revision. A mismatch means a restore.
@@ -422,6 +449,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         The store must have the same number of keys, the cache's most recent put, and no later put.
         The watch itself looks for puts after ``quiet_after``.
         """
+        self._checked_at = monotonic()
         revision, known = self.revision, self._contents.revisions
         count = await self._kv.count(self._prefix, prefix=self._is_prefix, revision=revision)
         if count != len(known):
@@ -438,7 +466,10 @@ class AsyncLiveView(Mapping[TextKey, V]):
         kv = await self._kv.get(bytes_of(key), revision=revision)
         if kv is None or kv.mod_revision != newest or value not in (None, kv.value):
             return False
-        return quiet_after <= newest or await self._last_put(newest, revision) == newest
+        for start, end in self._slices() if quiet_after > newest else ():
+            if (await self._scan(start, end, newest, revision)).kvs:
+                return False
+        return True
 
     def _update(self, change: Callable[[float], Any]) -> None:
         """Update the contents and notify waiters."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from itertools import pairwise
 from typing import Final
@@ -10,9 +11,14 @@ from ...keys import bytes_of
 
 SLICE_KEYS: Final = 1000
 """As many as a page of the initial load, so etcd needs no more memory for a slice than for that."""
+MAX_SLICES: Final = 10
+"""Each slice takes a round trip, during which the cache applies no events or ``sync()`` waits."""
 
 
 def slices(start: bytes, end: bytes, keys: Iterable[str]) -> list[tuple[bytes, bytes]]:
-    """Split a range into consecutive ranges with about ``SLICE_KEYS`` of its known keys each."""
-    bounds = sorted(map(bytes_of, sorted(keys)[SLICE_KEYS::SLICE_KEYS]))
-    return list(pairwise([start, *bounds, end]))
+    """Split a range into consecutive ranges with equal shares of its known keys."""
+    names = sorted(keys)
+    size = max(SLICE_KEYS, math.ceil(len(names) / MAX_SLICES))
+    # Keys that are not UTF-8 have another order as text
+    bounds = sorted({start, *map(bytes_of, names[size::size])})
+    return list(pairwise([*bounds, end]))

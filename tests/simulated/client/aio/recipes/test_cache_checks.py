@@ -4,8 +4,11 @@ import asyncio
 
 import pytest
 
+from etcd_pinwheel import WaitTimedOut
+from etcd_pinwheel.client.aio.recipes.live_view import CHECK_INTERVAL_SECONDS
 from etcd_pinwheel.client.recipes.mirroring import slices
 from etcd_pinwheel.client.runtime.flow import Sleep
+from etcd_pinwheel.client.streams import progress
 from tests.support.client.interceptors import interceptor
 from tests.support.client.read_costs import ReadCosts
 from tests.support.faults.simulated import PROMPT, RECONNECT, outage, simulated, until
@@ -19,6 +22,18 @@ SLICE_KEYS = 4
 @pytest.fixture(autouse=True)
 def small_slices(monkeypatch):
     monkeypatch.setattr(slices, "SLICE_KEYS", SLICE_KEYS)
+
+
+@pytest.fixture
+def no_progress(monkeypatch):
+    """Let progress responses prove nothing, like those of etcd before 3.4.25."""
+    monkeypatch.setattr(progress, "answers_in_order", lambda _: False)
+
+
+def delay_scans(call, proceed):
+    if call.request.min_mod_revision:
+        yield Sleep(1)
+    return (yield from proceed(call))
 
 
 async def write(etcd, steps):
@@ -112,6 +127,7 @@ async def test_sync_of_a_current_cache_does_not_scan(connect, direct):
 
 
 @pytest.mark.parametrize("steps", ["a/0=1 x=", "a/9=1 a/0=1 x=", "a/4 a/new= x=", "a/4 x="])
+@pytest.mark.usefixtures("no_progress")
 async def test_sync_waits_for_events_that_are_held_up(etcd, direct, monkeypatch, steps):
     await fill(direct)
     mirror = etcd.mirror("a/")
@@ -128,12 +144,8 @@ async def test_sync_waits_for_events_that_are_held_up(etcd, direct, monkeypatch,
         assert dict(mirror) == {kv.key.decode(): kv.value for kv in await direct.get_prefix("a/")}
 
 
+@pytest.mark.usefixtures("no_progress")
 async def test_sync_survives_a_compaction_during_its_scan(connect, direct):
-    def delay_scans(call, proceed):
-        if call.request.min_mod_revision:
-            yield Sleep(1)
-        return (yield from proceed(call))
-
     await fill(direct)
     async with connect(interceptors=[interceptor(intercept=delay_scans)]).mirror("a/") as mirror:
         await write(direct, "x=")
@@ -142,3 +154,49 @@ async def test_sync_survives_a_compaction_during_its_scan(connect, direct):
         await direct.compact((await direct.put("x")).revision)
         assert not syncing.done()
         await syncing
+
+
+async def test_sync_of_a_quiet_cache_ends_with_the_watch_progress(connect, direct):
+    await fill(direct)
+    interceptors = [costs := ReadCosts(), interceptor(intercept=delay_scans)]
+    async with connect(interceptors=interceptors).mirror("a/") as mirror:
+        for _ in range(3):
+            await write(direct, "x=")
+            costs.reads.clear()
+            await mirror.sync()
+            await asyncio.sleep(10)  # the progress must not start a check either
+            assert len(costs.reads) == 2
+
+
+@pytest.mark.etcd_simulation(size=1, deadline_seconds=3 * CHECK_INTERVAL_SECONDS)
+async def test_a_cache_still_checks_periodically_after_a_sync(connect, direct):
+    await fill(direct)
+    async with connect(interceptors=[costs := ReadCosts()]).mirror("a/") as mirror:
+        await write(direct, "x=")
+        await mirror.sync()
+        costs.reads.clear()
+        await asyncio.sleep(2.3 * CHECK_INTERVAL_SECONDS)
+        assert any(request.min_mod_revision for request, _ in costs.reads)
+
+
+@pytest.mark.usefixtures("no_progress")
+async def test_a_large_scan_has_few_slices_and_covers_every_key(connect, direct):
+    keys = [b"a/" + first + b"%d" % n for first in (b"", b"\xc3", b"\xc3\xa9") for n in range(40)]
+    await direct.put_many((key, "") for key in [b"a/", *keys])
+    async with connect(interceptors=[costs := ReadCosts()]).mirror("a/") as mirror:
+        await write(direct, "x=")
+        costs.reads.clear()
+        await mirror.sync()
+        assert len(costs.reads) == 1 + slices.MAX_SLICES
+        assert sum(costs.loaded[1:]) == len(mirror)
+
+
+@pytest.mark.usefixtures("no_progress")
+async def test_sync_raises_wait_timed_out_during_its_scan(cluster, connect, direct):
+    await fill(direct)
+    async with connect(interceptors=[interceptor(intercept=delay_scans)]).mirror("a/") as mirror:
+        await write(direct, "x=")
+        syncing = asyncio.create_task(mirror.sync(timeout=2))
+        await asyncio.sleep(PROMPT)
+        with outage(cluster, resets=False), pytest.raises(WaitTimedOut):
+            await syncing
