@@ -451,11 +451,8 @@ class AsyncLiveView(Mapping[TextKey, V]):
         """
         self._checked_at = monotonic()
         revision, known = self.revision, self._contents.revisions
-        count = await self._kv.count(self._prefix, prefix=self._is_prefix, revision=revision)
-        if count != len(known):
-            return False
         if not known:
-            return True
+            return await self._count(revision) == 0
         key = max(known, key=known.__getitem__)
         newest, loaded = known[key], self._newest_loaded
         if loaded is not None and known.get(text_of(loaded.key)) == loaded.mod_revision == newest:
@@ -466,10 +463,18 @@ class AsyncLiveView(Mapping[TextKey, V]):
         kv = await self._kv.get(bytes_of(key), revision=revision)
         if kv is None or kv.mod_revision != newest or value not in (None, kv.value):
             return False
-        for start, end in self._slices() if quiet_after > newest else ():
-            if (await self._scan(start, end, newest, revision)).kvs:
+        if quiet_after <= newest:
+            return await self._count(revision) == len(known)
+        count = 0
+        for start, end in self._slices():
+            found = await self._scan(start, end, newest, revision)
+            if found.kvs:
                 return False
-        return True
+            count += found.count
+        return count == len(known)
+
+    async def _count(self, revision: int) -> int:
+        return await self._kv.count(self._prefix, prefix=self._is_prefix, revision=revision)
 
     def _update(self, change: Callable[[float], Any]) -> None:
         """Update the contents and notify waiters."""

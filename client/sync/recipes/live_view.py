@@ -450,11 +450,8 @@ class LiveView(Mapping[TextKey, V]):
         """
         self._checked_at = monotonic()
         revision, known = self.revision, self._contents.revisions
-        count = self._kv.count(self._prefix, prefix=self._is_prefix, revision=revision)
-        if count != len(known):
-            return False
         if not known:
-            return True
+            return self._count(revision) == 0
         key = max(known, key=known.__getitem__)
         newest, loaded = known[key], self._newest_loaded
         if loaded is not None and known.get(text_of(loaded.key)) == loaded.mod_revision == newest:
@@ -465,10 +462,18 @@ class LiveView(Mapping[TextKey, V]):
         kv = self._kv.get(bytes_of(key), revision=revision)
         if kv is None or kv.mod_revision != newest or value not in (None, kv.value):
             return False
-        for start, end in self._slices() if quiet_after > newest else ():
-            if (self._scan(start, end, newest, revision)).kvs:
+        if quiet_after <= newest:
+            return self._count(revision) == len(known)
+        count = 0
+        for start, end in self._slices():
+            found = self._scan(start, end, newest, revision)
+            if found.kvs:
                 return False
-        return True
+            count += found.count
+        return count == len(known)
+
+    def _count(self, revision: int) -> int:
+        return self._kv.count(self._prefix, prefix=self._is_prefix, revision=revision)
 
     def _update(self, change: Callable[[float], Any]) -> None:
         """Update the contents and notify waiters."""

@@ -72,8 +72,8 @@ async def test_a_gap_in_the_replay_is_scanned_in_slices_without_values(cluster, 
     await write(direct, "x=")
     async with connect(interceptors=[costs := ReadCosts()]).mirror("a/") as mirror:
         await reconnect(cluster, mirror, costs)
-        assert costs.loaded == [0, 1, 4, 4, 2]
-        assert all(each.keys_only and each.min_mod_revision for each, _ in costs.reads[2:])
+        assert costs.loaded == [1, 4, 4, 2]
+        assert all(each.keys_only and each.min_mod_revision for each, _ in costs.reads[1:])
 
 
 @pytest.mark.parametrize("is_compacted", [False, True])
