@@ -14,7 +14,7 @@ from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakKeyDictionary
 
 from ...arguments import Duration, in_seconds, wait_seconds
-from ...errors import Compacted, FutureRevision, InvalidArgument, TimedOut, WaitTimedOut
+from ...errors import CallError, Compacted, FutureRevision, InvalidArgument, WaitTimedOut
 from ...keys import bytes_of, text_of, to_range
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
@@ -194,7 +194,9 @@ class LiveView(Mapping[TextKey, V]):
                     left = self._seconds_until(deadline)
                     try:
                         found = self._scan(*unread.pop(), last_put, latest.revision, left)
-                    except TimedOut as error:
+                    except CallError as error:
+                        if monotonic() < deadline:
+                            raise
                         raise WaitTimedOut(f"timed out waiting for {self!r}") from error
                     last_put = found[0].mod_revision if found.kvs else last_put
                     continue

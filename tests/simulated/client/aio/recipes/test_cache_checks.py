@@ -192,11 +192,12 @@ async def test_a_large_scan_has_few_slices_and_covers_every_key(connect, direct)
 
 
 @pytest.mark.usefixtures("no_progress")
-async def test_sync_raises_wait_timed_out_during_its_scan(cluster, connect, direct):
+@pytest.mark.parametrize("resets", [False, True])
+async def test_sync_raises_wait_timed_out_during_its_scan(cluster, connect, direct, resets):
     await fill(direct)
     async with connect(interceptors=[interceptor(intercept=delay_scans)]).mirror("a/") as mirror:
         await write(direct, "x=")
         syncing = asyncio.create_task(mirror.sync(timeout=2))
         await asyncio.sleep(PROMPT)
-        with outage(cluster, resets=False), pytest.raises(WaitTimedOut):
+        with outage(cluster, resets=resets), pytest.raises(WaitTimedOut):
             await syncing
