@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable, Sequence
 from contextlib import suppress
 from types import TracebackType
-from typing import Any, Final, Self, TypeAlias
+from typing import Any, ClassVar, Self, TypeAlias
 
 import grpc
 import grpc.aio
@@ -14,15 +14,19 @@ import grpc.aio
 from ....base import environment
 from ...errors import InvalidArgument, NoInstances
 from ...recipes.discovery.channel import (
-    CONNECT_POLL_SECONDS,
-    CONNECT_SECONDS,
+    METADATA,
     READY,
+    REQUEST,
     RESOLVE_SECONDS,
+    SERIALIZER,
+    SETTLE_SECONDS,
     Arguments,
+    CallRoute,
     PresentChannels,
     ServiceMethod,
     Target,
     Targets,
+    poll_delays,
     resolve,
 )
 from ...recipes.discovery.instance import Instance
@@ -33,17 +37,16 @@ Listener: TypeAlias = Callable[[Iterable[Instance]], Awaitable[None]]
 Instances: TypeAlias = Callable[[Listener, float], Awaitable[Background]]
 """Calls a listener with all instances now, after every change, and at an interval in seconds."""
 
-STATE_POLL_SECONDS: Final = 0.05
-"""The interval of waits for a state. They poll, because the channels change meanwhile."""
-
 
 class AsyncServiceChannel(grpc.aio.Channel):
     """A ``grpc.aio.Channel`` that balances calls across the instances of a service.
 
     Create it with :meth:`.AsyncServices.grpc_channel` and use it in ``async with``. Each instance
-    has its own connection, which stays open when other instances join or leave. Entering the block
-    starts connecting, and waits up to half a second for the first connection.
+    has its own connection, which stays open when other instances join or leave. The first call
+    starts connecting.
     """
+
+    _loop: asyncio.AbstractEventLoop
 
     def __init__(
         self,
@@ -58,13 +61,17 @@ class AsyncServiceChannel(grpc.aio.Channel):
         self._credentials = credentials
         self._targets = Targets(credentials, options, authority)
         self._present: PresentChannels[grpc.aio.Channel] = PresentChannels(
-            service, self._connect, self._end, _state
+            service, self._connect, self._end, _state, self._targets.config
         )
         self._worker: Background | None = None
         self._closing: set[asyncio.Task[None]] = set()
+        self._connecting: asyncio.Task[None] | None = None
+        self._watches: dict[grpc.aio.Channel, asyncio.Task[None]] = {}
+        self._changed = asyncio.Event()
 
     async def _update_targets(self, instances: Iterable[Instance]) -> None:
         self._present.lead_to(await asyncio.to_thread(self._targets.of, instances, resolve))
+        self._notify()
 
     def _connect(self, target: Target) -> grpc.aio.Channel:
         options = self._targets.options(target)
@@ -77,17 +84,68 @@ class AsyncServiceChannel(grpc.aio.Channel):
             loop = asyncio.get_running_loop()
         except RuntimeError:  # the last call outlived the event loop; gRPC closes the channel
             return
+        if watch := self._watches.pop(channel, None):
+            watch.cancel()
         task = loop.create_task(channel.close(None))
         self._closing.add(task)
         task.add_done_callback(self._closing.discard)
 
+    def _notify(self) -> None:
+        self._changed.set()
+        self._changed.clear()
+
+    def _watch_state(self, try_to_connect: bool) -> grpc.ChannelConnectivity:
+        """Return the state, and arrange for a notification when it may have changed."""
+        for channel in self._present.channels():
+            if channel not in self._watches:
+                watch = self._watch(channel, channel.get_state())
+                self._watches[channel] = asyncio.create_task(watch)
+        return self.get_state(try_to_connect)
+
+    async def _watch(self, channel: grpc.aio.Channel, state: grpc.ChannelConnectivity) -> None:
+        try:
+            await channel.wait_for_state_change(state)
+        finally:
+            self._watches.pop(channel, None)
+            self._notify()
+
+    async def _wait_for_connection(self, timeout: float | None) -> None:
+        """Wait as gRPC would: until a channel is ready, all have failed, or the call times out."""
+
+        async def poll() -> None:
+            for delay in poll_delays():
+                if not self._present.is_connecting():
+                    return
+                await asyncio.sleep(delay)
+
+        if self._connecting is None or self._connecting.done():
+            self._connecting = asyncio.create_task(poll())
+        await asyncio.wait([self._connecting], timeout=timeout)
+
+    def _movable(self, kind: type[_MovableCall], method: Arguments) -> Callable[..., _MovableCall]:
+        """Return a gRPC method whose calls can move between the underlying channels."""
+
+        def call(*args: Any, **kwargs: Any) -> _MovableCall:
+            arguments = Arguments(args, kwargs)
+            if isinstance(metadata := arguments.get(METADATA), list | grpc.aio.Metadata):
+                # The caller may reuse it before a later attempt starts.
+                arguments = arguments.replace(METADATA, grpc.aio.Metadata(*metadata))
+            route = CallRoute(self._present, arguments, is_movable=True)
+            try:
+                return kind(route, method, self._wait_for_connection, self._loop)
+            except BaseException:
+                route.end()
+                raise
+
+        return call
+
     # grpc.aio.Channel
 
     def unary_unary(self, *args: Any, **kwargs: Any) -> Any:
-        return _MultiCallable(self._present, "unary_unary", args, kwargs)
+        return self._movable(_UnaryUnaryCall, Arguments(args, kwargs))
 
     def unary_stream(self, *args: Any, **kwargs: Any) -> Any:
-        return _MultiCallable(self._present, "unary_stream", args, kwargs)
+        return self._movable(_UnaryStreamCall, Arguments(args, kwargs))
 
     def stream_unary(self, *args: Any, **kwargs: Any) -> Any:
         return _MultiCallable(self._present, "stream_unary", args, kwargs)
@@ -99,18 +157,18 @@ class AsyncServiceChannel(grpc.aio.Channel):
         return self._present.state(try_to_connect)
 
     async def wait_for_state_change(self, last_observed_state: grpc.ChannelConnectivity) -> None:
-        state = self.get_state()
+        state = self._watch_state(False)
         with suppress(NoInstances, InvalidArgument):  # either one counts as a change
             while state == last_observed_state:
-                await asyncio.sleep(STATE_POLL_SECONDS)
-                state = self.get_state()
+                await self._changed.wait()
+                state = self._watch_state(False)
 
     async def channel_ready(self) -> None:
-        state = self.get_state(try_to_connect=True)
+        state = self._watch_state(True)
         while state is not READY:
-            await asyncio.sleep(STATE_POLL_SECONDS)
+            await self._changed.wait()
             with suppress(NoInstances):  # the next instance may be about to register
-                state = self.get_state(try_to_connect=True)
+                state = self._watch_state(True)
 
     @cleanup
     async def close(self, grace: float | None = None) -> None:
@@ -124,25 +182,14 @@ class AsyncServiceChannel(grpc.aio.Channel):
                 await self._worker.stop()
         finally:
             self._present.close()
+            self._notify()
         if self._closing:
             await asyncio.wait(self._closing)
 
     async def __aenter__(self) -> Self:
+        self._loop = asyncio.get_running_loop()
         self._worker = await self._instances(self._update_targets, RESOLVE_SECONDS)
-        try:
-            await self._wait_for_connection()
-        except BaseException:
-            await self.close()
-            raise
         return self
-
-    async def _wait_for_connection(self) -> None:
-        """Connect now, because starting a call cannot await and would use a combined channel."""
-        loop = asyncio.get_running_loop()
-        deadline = loop.time() + CONNECT_SECONDS
-        while loop.time() < deadline and (use := self._present.begin_connecting()):
-            self._present.end(use)
-            await asyncio.sleep(CONNECT_POLL_SECONDS)
 
     async def __aexit__(
         self,
@@ -154,17 +201,191 @@ class AsyncServiceChannel(grpc.aio.Channel):
 
 
 class _MultiCallable(ServiceMethod[grpc.aio.Channel]):
-    """A gRPC method that is invoked on the current underlying channel."""
+    """A gRPC method with a stream of requests, which cannot start again on another channel."""
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        use, arguments = self._present.begin(Arguments(args, kwargs))
+        route = CallRoute(self._present, Arguments(args, kwargs), is_movable=False)
         try:
-            call = self._method(use)(*arguments.args, **arguments.kwargs)
-            call.add_done_callback(lambda _: self._present.end(use))
+            call = self._method(route.use)(*args, **kwargs)
+            call.add_done_callback(lambda _: route.end())
         except BaseException:
-            self._present.end(use)
+            route.end()
             raise
         return call
+
+
+class _MovableCall(grpc.aio.Call):
+    """A call with one request, which waits for any instance and moves on if it was not sent.
+
+    Each attempt is a call of grpcio. Once the call commits to an attempt, it delegates to it.
+    """
+
+    _arity: ClassVar[str]
+
+    def __init__(
+        self,
+        route: CallRoute[grpc.aio.Channel],
+        method: Arguments,
+        wait: Callable[[float | None], Awaitable[None]],
+        loop: asyncio.AbstractEventLoop,
+    ) -> None:
+        self._route = route
+        self._method = method
+        self._wait = wait
+        self._serialized: bytes | None = None
+        self._committed = asyncio.Event()
+        self._callbacks: list[Callable[[Any], None]] = []
+        self._error: Exception | None = None
+        self._attempt: Any = None if route.is_fallback() else self._start()
+        self._task = loop.create_task(self._run())
+
+    def _serialize(self, request: Any) -> bytes | None:
+        """Serialize the request only once, because the caller may then reuse the message."""
+        if self._serialized is None:
+            self._serialized = self._method.get(SERIALIZER)(request)
+        return self._serialized
+
+    def _start(self) -> Any:
+        method = self._method
+        if method.get(SERIALIZER) is not None:
+            method = method.replace(SERIALIZER, self._serialize)
+        start = getattr(self._route.use.channel, self._arity)(*method.args, **method.kwargs)
+        args, kwargs = self._route.arguments()
+        return start(*args, **kwargs)
+
+    async def _run(self) -> None:
+        try:
+            while True:
+                if self._attempt is None:
+                    await self._find_channel()
+                    self._attempt = self._start()
+                if not (await self._was_not_sent() and self._route.move()):
+                    return
+                self._attempt = None
+        except Exception as error:  # such as invalid metadata, for which grpcio sets no status
+            self._error = error
+        finally:
+            self._commit()
+
+    async def _find_channel(self) -> None:
+        if self._route.is_fallback():
+            with suppress(Exception):  # the attempt reports a serializer's error
+                self._serialize(self._route.arguments().get(REQUEST))
+            await self._wait(self._route.time_remaining())
+            self._route.move()
+
+    async def _was_not_sent(self) -> bool:
+        attempt = self._attempt
+        with suppress(grpc.aio.AioRpcError):
+            await attempt.wait_for_connection()
+        if not attempt.done() and self._route.has_lost_connection():
+            with suppress(TimeoutError):  # a stream gets its status a moment after it has failed
+                await asyncio.wait_for(attempt.code(), SETTLE_SECONDS)
+        return attempt.done() and self._route.was_not_sent(
+            await attempt.code(), await attempt.details()
+        )
+
+    def _commit(self) -> None:
+        if self._committed.is_set():
+            return
+        self._committed.set()
+        if self._attempt is None and self._error is None:
+            try:  # only grpcio can make a call with the status CANCELLED; it sends nothing yet
+                self._attempt = self._start()
+                self._attempt.cancel()
+            except Exception as error:
+                self._error = error
+        if self._error is None:
+            self._attempt.add_done_callback(self._end)
+        else:
+            self._end(None)
+
+    def _end(self, _: object) -> None:
+        self._route.end()
+        while self._callbacks:
+            self._callbacks.pop(0)(self)
+
+    async def _final(self, *, cancels: bool = False) -> Any:
+        """Wait for the last attempt. With ``cancels``, canceling the wait cancels the call."""
+        try:
+            await self._committed.wait()
+        except asyncio.CancelledError:
+            if cancels:
+                self.cancel()
+            raise
+        if self._error is not None:
+            raise self._error
+        return self._attempt
+
+    # grpc.aio.Call
+
+    def cancel(self) -> bool:
+        if self.done():
+            return False
+        self._task.cancel()
+        self._commit()
+        if self._error is None:
+            self._attempt.cancel()
+        return self.cancelled()
+
+    def cancelled(self) -> bool:
+        return self.done() and self._error is None and self._attempt.cancelled()
+
+    def done(self) -> bool:
+        return self._committed.is_set() and (self._error is not None or self._attempt.done())
+
+    def time_remaining(self) -> float | None:
+        return self._route.time_remaining()
+
+    def add_done_callback(self, callback: Callable[[Any], None]) -> None:
+        if self.done():
+            callback(self)
+        else:
+            self._callbacks.append(callback)
+
+    async def initial_metadata(self) -> Any:
+        return await (await self._final()).initial_metadata()
+
+    async def trailing_metadata(self) -> Any:
+        return await (await self._final()).trailing_metadata()
+
+    async def code(self) -> Any:
+        return await (await self._final()).code()
+
+    async def details(self) -> Any:
+        return await (await self._final()).details()
+
+    async def debug_error_string(self) -> Any:
+        return await (await self._final()).debug_error_string()
+
+    async def wait_for_connection(self) -> None:
+        await (await self._final(cancels=True)).wait_for_connection()
+
+
+class _UnaryUnaryCall(_MovableCall, grpc.aio.UnaryUnaryCall[Any, Any]):
+    _arity = "unary_unary"
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        return self._response().__await__()
+
+    async def _response(self) -> Any:
+        return await (await self._final(cancels=True))
+
+
+class _UnaryStreamCall(_MovableCall, grpc.aio.UnaryStreamCall[Any, Any]):
+    _arity = "unary_stream"
+    _responses: AsyncIterator[Any] | None = None
+
+    def __aiter__(self) -> AsyncIterator[Any]:
+        self._responses = self._responses or self._iterate()
+        return self._responses
+
+    async def _iterate(self) -> AsyncIterator[Any]:
+        async for response in await self._final(cancels=True):
+            yield response
+
+    async def read(self) -> Any:
+        return await (await self._final(cancels=True)).read()
 
 
 def _state(channel: grpc.aio.Channel, try_to_connect: bool) -> grpc.ChannelConnectivity:

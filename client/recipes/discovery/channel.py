@@ -3,8 +3,8 @@
 grpcio cannot change a channel's addresses, and channels share connections only if their targets are
 identical. So each address has a *direct* channel, which no change to another instance affects.
 
-A call cannot move to another channel. While no direct channel is ready, calls therefore use a
-*combined* channel to all addresses, where gRPC waits for whichever instance connects first.
+gRPC moves a call to another instance only within a channel. :class:`CallRoute` does that between
+channels where it can. Other calls that may have to wait use a *combined* channel to all addresses.
 """
 
 from __future__ import annotations
@@ -13,12 +13,14 @@ import json
 import random
 import socket
 import threading
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Final, Generic, NamedTuple, TypeAlias, TypeVar
+from urllib.parse import unquote
 from weakref import WeakKeyDictionary
 
 import grpc
 
+from ....base import environment
 from ...arguments import is_text
 from ...errors import InvalidArgument, NoInstances
 from .instance import Instance
@@ -27,23 +29,35 @@ C = TypeVar("C")
 
 Address: TypeAlias = tuple[str, int]
 Resolve: TypeAlias = Callable[[str, int], list[Address]]
+Parameter: TypeAlias = tuple[int, str]
+"""The position and name of a parameter."""
+
+REQUEST: Final = (0, "request")
+TIMEOUT: Final = (1, "timeout")
+METADATA: Final = (2, "metadata")
+WAIT_FOR_READY: Final = (4, "wait_for_ready")
+SERIALIZER: Final = (1, "request_serializer")
 
 RESOLVE_SECONDS: Final = 30.0
 """Interval between DNS lookups, the same as gRPC's."""
-CONNECT_SECONDS: Final = 0.5
-"""The longest wait for a direct channel to connect, before calls use a combined channel."""
-CONNECT_POLL_SECONDS: Final = 0.005
+MIN_POLL_SECONDS: Final = 0.001
+MAX_POLL_SECONDS: Final = 0.02
+SETTLE_SECONDS: Final = 0.05
+"""The longest wait to learn whether a call was sent, if its connection closed as it started."""
+UNSENT: Final = ("failed to connect to all addresses", "connections to all backends failing")
+"""The start of gRPC's error for a call that found no connection. Its status code is ambiguous."""
 ROUND_ROBIN: Final = ("grpc.lb_policy_name", "round_robin")
 AUTHORITY: Final = "grpc.default_authority"
 """The channel option that sets the name to verify server certificates against."""
 AUTHORITY_OPTIONS: Final = frozenset({AUTHORITY, "grpc.ssl_target_name_override"})
 
 READY: Final = grpc.ChannelConnectivity.READY
+IDLE: Final = grpc.ChannelConnectivity.IDLE
 FAILED: Final = grpc.ChannelConnectivity.TRANSIENT_FAILURE
 _BEST_FIRST: Final = (
     READY,
     grpc.ChannelConnectivity.CONNECTING,
-    grpc.ChannelConnectivity.IDLE,
+    IDLE,
     FAILED,
     grpc.ChannelConnectivity.SHUTDOWN,
 )
@@ -69,22 +83,37 @@ def target_of(addresses: Sequence[Address]) -> str:
     return "ipv6:" + ",".join(f"[{host}]:{port}" for host, port in mapped)
 
 
-def spans_instances(service_config: str | bytes) -> bool:
-    """Return whether a gRPC service config works only on a channel that has all addresses.
+def poll_delays() -> Iterator[float]:
+    """Yield the delays between checks for a connection, in seconds."""
+    delay = MIN_POLL_SECONDS
+    while True:
+        yield delay
+        delay = min(delay * 1.25, MAX_POLL_SECONDS)
 
-    That is true of balancing policies other than round robin, and of retries, which gRPC sends to
-    the next instance.
-    """
-    try:
-        config = json.loads(service_config)
-        policies = [name for each in config.get("loadBalancingConfig") or () for name in each]
-        policy = policies[0] if policies else config.get("loadBalancingPolicy") or "round_robin"
-        return policy.lower() != "round_robin" or any(
-            "retryPolicy" in method or "hedgingPolicy" in method
-            for method in config.get("methodConfig") or ()
-        )
-    except (ValueError, TypeError, AttributeError):  # gRPC reports what is wrong with it
-        return True
+
+class ServiceConfig(NamedTuple):
+    """The parts of a gRPC service config that affect the choice of a channel."""
+
+    spans_instances: bool = False
+    """Whether it needs all addresses in one channel, as retries and most balancing policies do."""
+    has_timeout: bool = False
+    waits_for_ready: bool = False
+
+    @classmethod
+    def of(cls, options: Sequence[tuple[str, Any]]) -> ServiceConfig:
+        """Read the service config in channel options. gRPC uses the first one."""
+        text = next((value for name, value in options if name == "grpc.service_config"), "{}")
+        try:
+            config = json.loads(text)
+            policies = [name for each in config.get("loadBalancingConfig") or () for name in each]
+            policy = policies[0] if policies else config.get("loadBalancingPolicy") or "round_robin"
+            methods = config.get("methodConfig") or ()
+            used = {name for method in methods for name, value in method.items() if value}
+            has_retries = any("retryPolicy" in each or "hedgingPolicy" in each for each in methods)
+            spans_instances = has_retries or policy.lower() != "round_robin"
+        except (ValueError, TypeError, AttributeError):  # gRPC reports what is wrong with it
+            return cls(spans_instances=True)
+        return cls(spans_instances, "timeout" in used, "waitForReady" in used)
 
 
 class Target(NamedTuple):
@@ -121,9 +150,7 @@ class Targets:
         self._authority = authority
         has_common_name = authority or any(name in AUTHORITY_OPTIONS for name, _ in options)
         self._is_by_host = credentials is not None and not has_common_name
-        self._is_by_address = not any(
-            spans_instances(value) for name, value in self._options if name == "grpc.service_config"
-        )
+        self.config = ServiceConfig.of(self._options)
 
     def of(self, instances: Iterable[Instance], resolve: Resolve) -> Routes:
         """Return the targets for the instances that have a weight and a resolved address."""
@@ -134,7 +161,7 @@ class Targets:
             by_authority.setdefault(authority, []).extend(resolve(host, port))
         groups = [(sorted(set(found)), name) for name, found in by_authority.items() if found]
         combined = sorted(Target(target_of(found), name) for found, name in groups)
-        if not self._is_by_address:
+        if self.config.spans_instances:
             return Routes(combined, combined)
         direct = sorted(Target(target_of([each]), name) for found, name in groups for each in found)
         return Routes(direct, combined)
@@ -158,31 +185,25 @@ class NoInstancesToCall(NoInstances, grpc.RpcError):
 class ChannelUse(Generic[C]):
     """A channel and its number of in-flight calls."""
 
-    def __init__(self, channel: C) -> None:
+    def __init__(self, channel: C, target: Target) -> None:
         self.channel = channel
+        self.target = target
         self.calls = 0
         self.is_retired = False
 
 
 class Arguments(NamedTuple):
-    """The arguments of a call to a gRPC method, which takes each by position or by name."""
+    """The arguments of a gRPC function, which takes each by position or by name."""
 
     args: tuple[Any, ...]
     kwargs: dict[str, Any]
 
-    @property
-    def timeout(self) -> float | None:
-        seconds: float | None = self.args[1] if len(self.args) > 1 else self.kwargs.get("timeout")
-        return seconds
+    def get(self, parameter: Parameter) -> Any:
+        position, name = parameter
+        return self.args[position] if position < len(self.args) else self.kwargs.get(name)
 
-    def with_timeout(self, seconds: float) -> Arguments:
-        return self._with(1, "timeout", seconds)
-
-    def failing_fast(self) -> Arguments:
-        return self._with(4, "wait_for_ready", False)
-
-    def _with(self, position: int, name: str, value: object) -> Arguments:
-        args, kwargs = self
+    def replace(self, parameter: Parameter, value: object) -> Arguments:
+        (position, name), (args, kwargs) = parameter, self
         if position < len(args):
             return Arguments((*args[:position], value, *args[position + 1 :]), kwargs)
         return Arguments(args, {**kwargs, name: value})
@@ -201,7 +222,9 @@ class PresentChannels(Generic[C]):
         connect: Callable[[Target], C],
         close: Callable[[C], None],
         state: Callable[[C, bool], grpc.ChannelConnectivity],
+        config: ServiceConfig,
     ) -> None:
+        self.config = config
         self._service = service
         self._connect = connect
         self._close = close
@@ -211,11 +234,13 @@ class PresentChannels(Generic[C]):
         self._combined_targets: Sequence[Target] = ()
         self._combined: dict[Target, ChannelUse[C]] = {}
         # Start anywhere, as gRPC does, so that short-lived clients do not all call one instance.
-        self._next_index = random.SystemRandom().getrandbits(30)
+        self._next_index = self._next_combined = random.SystemRandom().getrandbits(30)
         self._unused: list[C] = []
         self._lock = threading.Lock()
-        self._is_in_use = False
-        self._is_falling_back = False
+        self.is_split = False
+        """Whether the direct channels differ from the combined ones."""
+        self._is_direct_in_use = False
+        self._keeps_combined = False
         self._is_closed = False
 
     def close(self) -> None:
@@ -226,46 +251,70 @@ class PresentChannels(Generic[C]):
     def lead_to(self, routes: Routes) -> None:
         """Route new calls to these targets. With no targets, calls raise NoInstancesToCall."""
         with self._lock:
-            direct, self._combined_targets = Routes() if self._is_closed else routes
+            direct, combined = Routes() if self._is_closed else routes
+            if has_changed := combined != self._combined_targets:
+                self._keeps_combined = False
+            self._combined_targets, self.is_split = combined, direct != combined
             earlier = self._present
             self._present = {each: earlier.get(each) or self._open(each) for each in direct}
             self._rotation = list(self._present.values())
             for target in earlier.keys() - self._present.keys():
                 self._retire(earlier[target])
+            # Until a direct channel is in use, connecting would leave sockets to share with a fork.
+            if self._is_direct_in_use:
+                for target in self._present.keys() - earlier.keys():
+                    self._state(self._present[target].channel, True)
             if self._combined:
-                self._retire_combined(keep=self._combined_targets if self._ready() is None else ())
+                is_needed = has_changed or self._keeps_combined or self._ready() is None
+                self._retire_combined(keep=combined if is_needed else ())
         self._close_unused()
 
-    def begin(self, arguments: Arguments) -> tuple[ChannelUse[C], Arguments]:
+    def begin(self, *, needs_all: bool = False) -> tuple[ChannelUse[C], bool]:
         """Pick a channel for a call, and count the call as in flight. Raises NoInstancesToCall.
 
-        Returns the channel and the arguments to call it with.
+        Returns the channel, and whether it leaves out instances that a combined channel has.
+        ``needs_all`` asks for a combined channel, which then stays open until the next change.
         """
         with self._lock:
             self._require_instances()
-            self._is_in_use = True
-            use = self._pick()
+            self._keeps_combined |= needs_all
+            index = None if needs_all and self.is_split else self._ready()
+            if index is None:
+                use = self._pick_combined(try_to_connect=needs_all)
+            else:
+                use, self._next_index = self._rotation[index], index + 1
+                if self._combined and not self._keeps_combined:
+                    self._retire_combined(keep=())
             use.calls += 1
-            is_one_of_many = len(self._rotation) > 1 and not self._is_falling_back
+            is_direct = index is not None and self.is_split
         self._close_unused()
-        # If this instance dies before the call is sent, wait_for_ready could wait for it forever.
-        return use, arguments.failing_fast() if is_one_of_many else arguments
+        return use, is_direct
 
-    def begin_connecting(self) -> ChannelUse[C] | None:
-        """Start connecting, and return a channel to wait for. Pass the channel to :meth:`end`.
-
-        Returns None if a call should start now: a channel is ready, all have failed, there is no
-        choice to make, or an earlier call has already stopped waiting.
-        """
+    def is_connecting(self) -> bool:
+        """Return whether to wait for a direct channel, rather than connect a combined one too."""
         with self._lock:
-            self._is_in_use = True
-            if len(self._rotation) < 2 or self._is_falling_back or self._ready() is not None:
-                return None
-            for use in self._rotation:
-                if self._state(use.channel, True) is not FAILED:
-                    use.calls += 1
-                    return use
-            return None
+            # A timeout in the service config starts only when gRPC has the call.
+            if not self.is_split or self.config.has_timeout:
+                return False
+            if any(self._state(use.channel, False) is not IDLE for use in self._combined.values()):
+                return False
+            states = {self._state(use.channel, True) for use in self._rotation}
+        return READY not in states and states != {FAILED}
+
+    def hold_one(self) -> ChannelUse[C] | None:
+        """Return a direct channel, if there is one, and keep it open until :meth:`end`."""
+        with self._lock:
+            if use := next(iter(self._rotation), None):
+                use.calls += 1
+            return use
+
+    def channels(self) -> list[C]:
+        """Return the channels that determine :meth:`state`."""
+        with self._lock:
+            return [use.channel for use in (*self._rotation, *self._combined.values())]
+
+    def is_ready(self, use: ChannelUse[C]) -> bool:
+        return self._state(use.channel, False) is READY
 
     def end(self, use: ChannelUse[C]) -> None:
         """Record that a call has ended."""
@@ -279,8 +328,9 @@ class PresentChannels(Generic[C]):
         """Return the best state of any channel. Raises NoInstancesToCall."""
         with self._lock:
             self._require_instances()
-            uses = (*self._rotation, *self._combined.values())
-            states = {self._state(use.channel, try_to_connect) for use in uses}
+            self._is_direct_in_use |= try_to_connect
+            states = {self._state(use.channel, try_to_connect) for use in self._rotation}
+            states |= {self._state(use.channel, False) for use in self._combined.values()}
         return min(states, key=_BEST_FIRST.index)
 
     def _require_instances(self) -> None:
@@ -290,37 +340,28 @@ class PresentChannels(Generic[C]):
             raise NoInstancesToCall(f"no instance of {self._service!r} is registered")
 
     def _open(self, target: Target) -> ChannelUse[C]:
-        use = ChannelUse(self._connect(target))
-        if self._is_in_use:  # a channel that was never used has no sockets to share with a fork
-            self._state(use.channel, True)
-        return use
+        return ChannelUse(self._connect(target), target)
 
     def _ready(self) -> int | None:
         """Return the index of the next ready direct channel, connecting idle ones on the way."""
+        self._is_direct_in_use = True
         for step in range(count := len(self._rotation)):
             index = (self._next_index + step) % count
             if self._state(self._rotation[index].channel, True) is READY:
                 return index
         return None
 
-    def _pick(self) -> ChannelUse[C]:
-        """Pick a ready direct channel by round robin, or else the best combined channel."""
-        index = self._ready()
-        self._is_falling_back = index is None
-        if index is not None:
-            self._next_index = index + 1
-            if self._combined:
-                self._retire_combined(keep=())
-            return self._rotation[index]
+    def _pick_combined(self, try_to_connect: bool) -> ChannelUse[C]:
+        """Pick the combined channel in the best state, by round robin among equals."""
         for target in self._combined_targets:
             if target not in self._present and target not in self._combined:
                 self._combined[target] = self._open(target)
         uses = [self._present.get(each) or self._combined[each] for each in self._combined_targets]
-        first = self._next_index % len(uses)
-        self._next_index += 1
+        first = self._next_combined % len(uses)
+        self._next_combined += 1
         return min(
             uses[first:] + uses[:first],
-            key=lambda use: _BEST_FIRST.index(self._state(use.channel, True)),
+            key=lambda use: _BEST_FIRST.index(self._state(use.channel, try_to_connect)),
         )
 
     def _retire_combined(self, keep: Sequence[Target]) -> None:
@@ -339,6 +380,66 @@ class PresentChannels(Generic[C]):
                 unused, self._unused = self._unused, []
             for channel in unused:
                 self._close(channel)
+
+
+class CallRoute(Generic[C]):
+    """The channel of one call, from the start of the call until :meth:`end`.
+
+    A call is *movable* if the driver can start it again on another channel at any time.
+    """
+
+    def __init__(self, present: PresentChannels[C], arguments: Arguments, is_movable: bool) -> None:
+        self._present = present
+        self._arguments = arguments
+        timeout, waits = arguments.get(TIMEOUT), arguments.get(WAIT_FOR_READY)
+        self._deadline = None if timeout is None else environment.monotonic() + timeout
+        self._waits = present.config.waits_for_ready if waits is None else bool(waits)
+        self.use, self.is_direct = present.begin(needs_all=self._waits and not is_movable)
+
+    def arguments(self) -> Arguments:
+        """Return the arguments for an attempt on the current channel."""
+        if self.is_direct and self._waits:  # it must wait for any instance, not for this one
+            return self._arguments.replace(WAIT_FOR_READY, False)
+        return self._arguments
+
+    def time_remaining(self) -> float | None:
+        return None if self._deadline is None else max(0, self._deadline - environment.monotonic())
+
+    def is_fallback(self) -> bool:
+        """Return whether a movable call has a combined channel, for lack of a ready direct one."""
+        return not self.is_direct and self._present.is_split
+
+    def should_wait(self) -> bool:
+        """Return whether the call should wait for a direct channel before :meth:`move`."""
+        return self.time_remaining() != 0 and self._present.is_connecting()
+
+    def has_lost_connection(self) -> bool:
+        return self.is_direct and not self._present.is_ready(self.use)
+
+    def was_not_sent(self, code: grpc.StatusCode, details: str | None) -> bool:
+        """Return whether a failed attempt certainly did not reach its instance.
+
+        A server can relay the same error from its own backend, but not with its own address.
+        """
+        if code is not grpc.StatusCode.UNAVAILABLE or not self.has_lost_connection():
+            return False
+        details = unquote(details or "")
+        return details.startswith(UNSENT) and f" {self.use.target.addresses}: " in details
+
+    def move(self) -> bool:
+        """Pick a channel again. If none is left, keep the current one and return False."""
+        if self._deadline is not None:
+            self._arguments = self._arguments.replace(TIMEOUT, self.time_remaining())
+        earlier = self.use
+        try:
+            self.use, self.is_direct = self._present.begin()
+        except (NoInstances, InvalidArgument):
+            return False
+        self._present.end(earlier)
+        return True
+
+    def end(self) -> None:
+        self._present.end(self.use)
 
 
 class ServiceMethod(Generic[C]):

@@ -10,19 +10,22 @@ import grpc
 
 from ....base import environment
 from ...recipes.discovery.channel import (
-    CONNECT_POLL_SECONDS,
-    CONNECT_SECONDS,
-    READY,
+    MAX_POLL_SECONDS,
+    MIN_POLL_SECONDS,
     RESOLVE_SECONDS,
+    SETTLE_SECONDS,
     Arguments,
+    CallRoute,
     PresentChannels,
     ServiceMethod,
     Target,
     Targets,
+    poll_delays,
     resolve,
 )
 from ...recipes.discovery.instance import Instance
 from ...runtime.background import Background
+from ...runtime.waiting import sleep
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], None]
 Instances: TypeAlias = Callable[[Listener, float], Background]
@@ -48,7 +51,7 @@ class ServiceChannel(grpc.Channel):
         self._credentials = credentials
         self._targets = Targets(credentials, options, authority)
         self._present: PresentChannels[grpc.Channel] = PresentChannels(
-            service, self._connect, _close, _state
+            service, self._connect, _close, _state, self._targets.config
         )
         self._worker = instances(self._update_targets, RESOLVE_SECONDS)
 
@@ -124,39 +127,80 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
     def future(self, *args: Any, **kwargs: Any) -> Any:
         return self._start("future", Arguments(args, kwargs))
 
-    def _wait_for_connection(self, arguments: Arguments) -> Arguments:
-        """Give the direct channels a moment to connect, and deduct it from the call's timeout."""
-        timeout = arguments.timeout
-        limit = CONNECT_SECONDS if timeout is None else min(CONNECT_SECONDS, timeout / 2)
-        started, waited = environment.monotonic(), 0.0
-        while waited < limit and (use := self._present.begin_connecting()):
-            try:
-                _drive(use.channel)
-            finally:
-                self._present.end(use)
-            waited = environment.monotonic() - started
-        return arguments.with_timeout(timeout - waited) if timeout and waited else arguments
-
     def _finish(self, form: str, arguments: Arguments) -> Any:
         """Make a call that is complete when it returns."""
-        use, (args, kwargs) = self._present.begin(self._wait_for_connection(arguments))
+        is_movable = self._arity == "unary_unary"
+        route = CallRoute(self._present, arguments, is_movable)
         try:
-            return getattr(self._method(use), form)(*args, **kwargs)
+            while True:
+                if is_movable and route.is_fallback():
+                    self._wait_for_connection(route)
+                    route.move()
+                try:
+                    return self._attempt(form, route)
+                except grpc.RpcError as error:
+                    if not (is_movable and _was_not_sent(error, route) and route.move()):
+                        raise
         finally:
-            self._present.end(use)
+            route.end()
 
     def _start(self, form: str, arguments: Arguments) -> Any:
         """Start a call that continues after it returns."""
-        use, (args, kwargs) = self._present.begin(self._wait_for_connection(arguments))
+        route = CallRoute(self._present, arguments, is_movable=False)
         try:
-            started = getattr(self._method(use), form)(*args, **kwargs)
-            is_active = started.add_callback(lambda: self._present.end(use))
+            started = self._attempt(form, route)
+            # A stream of requests cannot start again, because gRPC has begun to consume it.
+            while (
+                self._arity.startswith("unary") and _was_too_late(started, route) and route.move()
+            ):
+                started = self._attempt(form, route)
+            is_active = started.add_callback(route.end)
         except BaseException:
-            self._present.end(use)
+            route.end()
             raise
         if not is_active:
-            self._present.end(use)
+            route.end()
         return started
+
+    def _attempt(self, form: str, route: CallRoute[grpc.Channel]) -> Any:
+        args, kwargs = route.arguments()
+        return getattr(self._method(route.use), form)(*args, **kwargs)
+
+    def _wait_for_connection(self, route: CallRoute[grpc.Channel]) -> None:
+        """Wait as gRPC would: until a channel is ready, all have failed, or the call times out."""
+        started, watched = environment.monotonic(), None
+
+        def ignore(_: grpc.ChannelConnectivity) -> None:
+            pass
+
+        try:
+            for delay in poll_delays():
+                if not route.should_wait():
+                    return
+                # Older grpcio connects only while a thread waits inside it, as a subscription's
+                # does. A subscription delays close(), so give newer versions time to do without.
+                is_slow = environment.monotonic() - started > MAX_POLL_SECONDS
+                if is_slow and not watched and (watched := self._present.hold_one()):
+                    watched.channel.subscribe(ignore)
+                sleep(delay)
+        finally:
+            if watched:
+                watched.channel.unsubscribe(ignore)
+                self._present.end(watched)
+
+
+def _was_not_sent(call: object, route: CallRoute[grpc.Channel]) -> bool:
+    return isinstance(call, grpc.Call) and route.was_not_sent(call.code(), call.details())
+
+
+def _was_too_late(call: Any, route: CallRoute[grpc.Channel]) -> bool:
+    """Return whether a call that has just started missed its connection, and was not sent."""
+    deadline = environment.monotonic() + SETTLE_SECONDS
+    while route.has_lost_connection() and environment.monotonic() < deadline:
+        if not call.is_active():
+            return _was_not_sent(call, route)
+        sleep(MIN_POLL_SECONDS)
+    return False
 
 
 def _close(channel: grpc.Channel) -> None:
@@ -166,20 +210,7 @@ def _close(channel: grpc.Channel) -> None:
 _STATES: Final = {state.value[0]: state for state in grpc.ChannelConnectivity}
 
 
-def _core(channel: Any) -> Any:
-    """Return the object that has a channel's state.
-
-    Unlike grpc.aio, grpc exposes the state publicly only to subscribers, at a thread per channel.
-    """
-    return channel._channel
-
-
 def _state(channel: grpc.Channel, try_to_connect: bool) -> grpc.ChannelConnectivity:
-    return _STATES[_core(channel).check_connectivity_state(try_to_connect)]
-
-
-def _drive(channel: grpc.Channel) -> None:
-    """Wait briefly for a connection. Older grpcio connects only while a thread waits inside it."""
-    if (state := _state(channel, True)) is not READY:
-        deadline = environment.wall_time() + CONNECT_POLL_SECONDS
-        _core(channel).watch_connectivity_state(state.value[0], deadline)
+    """Return a channel's state. Unlike grpc.aio, grpc exposes it publicly only to subscribers."""
+    inner: Any = channel
+    return _STATES[inner._channel.check_connectivity_state(try_to_connect)]

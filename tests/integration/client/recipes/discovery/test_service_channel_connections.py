@@ -6,15 +6,19 @@ import json
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AsyncExitStack, ExitStack
+from contextlib import AsyncExitStack, ExitStack, closing, suppress
 from types import SimpleNamespace
 
 import grpc
 import psutil
 import pytest
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
+from h2.config import H2Configuration
+from h2.connection import H2Connection
+from h2.events import RequestReceived
 
 from etcd_pinwheel import AsyncServiceChannel, InvalidArgument, NoInstances, ServiceChannel
+from etcd_pinwheel.client.recipes.discovery.channel import FAILED, PresentChannels
 from etcd_pinwheel.client.recipes.discovery.instance import Instance
 from tests.support.effort import scaled
 from tests.support.waiting import eventually_async
@@ -70,10 +74,12 @@ def dead_port():
 class Caller(AsyncExitStack):
     """A channel of either kind, whose instances the test sets directly."""
 
-    def __init__(self, is_async, ports, config=None):
+    def __init__(self, is_async, ports, config=None, authority=None):
         super().__init__()
         self._is_async, self._ports = is_async, ports
         self._options = [("grpc.initial_reconnect_backoff_ms", 100)]
+        if authority:
+            self._options.append(("grpc.default_authority", authority))
         if config:
             self._options.append(("grpc.service_config", json.dumps(config)))
 
@@ -232,7 +238,7 @@ async def test_the_state_is_that_of_the_best_connection(serve, dead_port):
     dead, live = [dead_port(), dead_port()], serve([0, 0])
     async with Caller(True, dead) as caller, asyncio.timeout(WAIT_SECONDS):
         channel = caller.channel
-        await eventually_async(lambda: channel.get_state().name == "TRANSIENT_FAILURE")
+        await eventually_async(lambda: channel.get_state(try_to_connect=True) is FAILED)
         ready = asyncio.create_task(channel.channel_ready())
         await caller.change_to(dead + live)
         await ready
@@ -246,3 +252,112 @@ async def test_the_state_is_that_of_the_best_connection(serve, dead_port):
         await changed
         with pytest.raises(NoInstances):
             channel.get_state()
+
+
+@both_apis
+@pytest.mark.parametrize("form", ["unary", "future", "stream"])
+@pytest.mark.parametrize("waits", [None, True])
+async def test_a_call_moves_if_its_instance_stops_as_it_is_picked(
+    is_async, form, waits, serve, dead_port, monkeypatch
+):
+    received = []
+    ports = [dead_port(), *serve([0], lambda request, _: received.append(request) or request)]
+    async with Caller(is_async, ports) as caller:
+        await caller.call()
+        present = caller.channel._present
+        (dead,) = (each for each in present._rotation if not present.is_ready(each))
+        await eventually_async(lambda: present._state(dead.channel, True) is FAILED)
+        stale, ready = [present._rotation.index(dead)], PresentChannels._ready
+        monkeypatch.setattr(present, "_ready", lambda: stale.pop() if stale else ready(present))
+        monkeypatch.setattr(f"{ServiceChannel.__module__}.SETTLE_SECONDS", WAIT_SECONDS)
+        monkeypatch.setattr(f"{AsyncServiceChannel.__module__}.SETTLE_SECONDS", WAIT_SECONDS)
+        create = caller.channel.unary_stream if form == "stream" else caller.channel.unary_unary
+        method = create(METHOD, request_serializer=str.encode)
+        start = method.future if form == "future" and not is_async else method
+        call = start("once", timeout=WAIT_SECONDS, wait_for_ready=waits)
+        if form == "stream":
+            (response,) = [each async for each in call] if is_async else call
+        else:
+            response = await call if is_async else call.result() if form == "future" else call
+    assert (response, received) == (b"once", [b"", b"once"])
+
+
+@both_apis
+async def test_a_call_that_reached_its_instance_does_not_move(is_async, serve):
+    received = []
+
+    def relay(request, context):
+        received.append(request)
+        context.abort(grpc.StatusCode.UNAVAILABLE, "failed to connect to all addresses")
+
+    async with Caller(is_async, serve([0, 0], relay)) as caller:
+        with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+            await caller.call()
+    assert len(received) == 1
+
+
+@both_apis
+@pytest.mark.parametrize("authority", [None, "greeter.internal"])
+async def test_the_authority_is_the_instance_address_unless_it_is_set(is_async, authority):
+    authorities = asyncio.Queue()
+
+    async def record(reader, writer):
+        connection = H2Connection(H2Configuration(client_side=False, header_encoding="ascii"))
+        connection.initiate_connection()
+        with closing(writer), suppress(ConnectionError):
+            while data := await reader.read(2**16):
+                for event in connection.receive_data(data):
+                    if isinstance(event, RequestReceived):
+                        authorities.put_nowait(dict(event.headers)[":authority"])
+                        connection.reset_stream(event.stream_id)
+                writer.write(connection.data_to_send())
+
+    async with AsyncExitStack() as stack:
+        servers = [await asyncio.start_server(record, "127.0.0.1", 0) for _ in range(2)]
+        ports = [stack.enter_context(closing(s)).sockets[0].getsockname()[1] for s in servers]
+        caller = await stack.enter_async_context(Caller(is_async, ports, authority=authority))
+        with pytest.raises(grpc.RpcError):
+            await caller.call()
+        assert authorities.get_nowait() in {authority or f"127.0.0.1:{port}" for port in ports}
+
+
+async def test_starting_a_future_or_a_stream_does_not_wait(dead_port, monkeypatch):
+    monkeypatch.setattr(f"{ServiceChannel.__module__}.sleep", pytest.fail)
+    async with Caller(False, [dead_port(is_silent=True) for _ in range(2)]) as caller:
+        assert caller.channel.unary_unary(METHOD).future(b"").cancel()
+        assert caller.channel.unary_stream(METHOD)(b"").cancel()
+
+
+async def test_a_waiting_call_keeps_its_arguments_and_survives_close(serve):
+    def echo(request, context):
+        return request + dict(context.invocation_metadata())["user"].encode()
+
+    ports = serve([0, 0], echo)
+    async with Caller(True, ports) as caller:
+        assert caller.channel.get_state() is grpc.ChannelConnectivity.IDLE
+        request, metadata, done = bytearray(b"for "), [("user", "ann")], []
+        call = caller.channel.unary_unary(METHOD, bytes)(request, metadata=metadata)
+        call.add_done_callback(done.append)
+        metadata[0] = ("user", "bob")
+        await asyncio.sleep(0)
+        request[:] = b"reused"
+    assert await call == b"for ann"
+    assert (await call.code(), call.cancel(), done.pop()) == (grpc.StatusCode.OK, False, call)
+    del call  # a finished call holds its connection
+    await connections(ports, 0)
+
+
+@pytest.mark.parametrize("arity", ["unary_unary", "unary_stream"])
+@pytest.mark.parametrize("instances", [1, 2])
+@pytest.mark.parametrize("has_started", [False, True])
+async def test_a_waiting_call_can_be_canceled(arity, instances, has_started, dead_port):
+    async with Caller(True, [dead_port(is_silent=True) for _ in range(instances)]) as caller:
+        call, done = getattr(caller.channel, arity)(METHOD)(b""), []
+        call.add_done_callback(done.append)
+        if has_started:
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(call if arity == "unary_unary" else call.read(), 0.01)
+        else:
+            assert call.cancel()
+        assert (call.cancelled(), done) == (True, [call])
+        assert await call.code() is grpc.StatusCode.CANCELLED

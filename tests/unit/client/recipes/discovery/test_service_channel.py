@@ -16,8 +16,10 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.client.recipes.discovery.channel import (
     Arguments,
+    CallRoute,
     PresentChannels,
     Routes,
+    ServiceConfig,
     Target,
     Targets,
 )
@@ -33,7 +35,7 @@ HOSTS = {
 READY = grpc.ChannelConnectivity.READY
 CONNECTING = grpc.ChannelConnectivity.CONNECTING
 FAILING = grpc.ChannelConnectivity.TRANSIENT_FAILURE
-CALL = Arguments((b"",), {})
+IDLE = grpc.ChannelConnectivity.IDLE
 
 
 def look_up(host, port):
@@ -43,9 +45,10 @@ def look_up(host, port):
 class Channels:
     """Fake channels, named by their instances: "a" is direct, and "ab" is combined."""
 
-    def __init__(self, **states):
+    def __init__(self, config=None, **states):
         self.states, self.opened, self.closed, self.woken = states, [], [], set()
-        self.present = PresentChannels("web", self._open, self.closed.append, self._state)
+        config = ServiceConfig.of([("grpc.service_config", json.dumps(config or {}))])
+        self.present = PresentChannels("web", self._open, self.closed.append, self._state, config)
         self.lead_to("".join(states))
 
     def _open(self, target):
@@ -55,13 +58,13 @@ class Channels:
     def _state(self, name, try_to_connect):
         if try_to_connect:
             self.woken.add(name)
-        return self.states.get(name, CONNECTING)
+        return self.states.get(name, IDLE)
 
     def lead_to(self, names):
         self.present.lead_to(Routes([Target(each, None) for each in names], [Target(names, None)]))
 
     def call(self):
-        use, _ = self.present.begin(CALL)
+        use, _ = self.present.begin()
         self.present.end(use)
         return use.channel
 
@@ -165,7 +168,7 @@ def test_clients_start_at_different_instances():
 
 def test_a_channel_closes_when_its_instance_has_left_and_its_calls_have_ended():
     channels = Channels(a=READY, b=FAILING, c=FAILING)
-    use, _ = channels.present.begin(CALL)
+    use, _ = channels.present.begin()
     channels.lead_to("cd")
     assert (channels.opened, channels.closed) == (list("abcd"), ["b"])
     channels.present.end(use)
@@ -201,21 +204,57 @@ def test_nothing_connects_before_the_first_call_or_opens_after_close():
     assert channels.opened == sorted(channels.closed) == list("abc")
 
 
-def test_only_the_first_call_of_an_outage_waits_for_a_connection():
-    channels = Channels(a=FAILING, b=CONNECTING)
-    assert channels.present.begin_connecting().channel == "b"
-    channels.call()
-    assert channels.present.begin_connecting() is None
+@pytest.mark.parametrize(
+    ("config", "states", "waits"),
+    [
+        (None, {"a": FAILING, "b": CONNECTING}, True),
+        (None, {"a": FAILING, "b": FAILING}, False),
+        (None, {"a": READY, "b": CONNECTING}, False),
+        (None, {"a": CONNECTING}, False),
+        ({"methodConfig": [{"timeout": "1s"}]}, {"a": CONNECTING, "b": CONNECTING}, False),
+    ],
+)
+def test_a_call_waits_while_a_direct_channel_may_connect(config, states, waits):
+    assert Channels(config, **states).present.is_connecting() is waits
 
 
 @pytest.mark.parametrize(
-    ("states", "waits"),
-    [({"a": READY, "b": READY}, False), ({"a": READY}, True), ({"a": FAILING, "b": FAILING}, True)],
+    ("config", "arguments"),
+    [
+        (None, Arguments((b"",), {"wait_for_ready": True})),
+        (None, Arguments((b"", None, (), None, True), {})),
+        ({"methodConfig": [{"waitForReady": True}]}, Arguments((b"",), {})),
+    ],
 )
-def test_a_call_waits_for_ready_only_on_a_channel_to_all_instances(states, waits):
-    begin = Channels(**states).present.begin
-    assert begin(Arguments((b"",), {"wait_for_ready": True}))[1].kwargs["wait_for_ready"] is waits
-    assert begin(Arguments((b"", 1, (), None, True), {}))[1] == ((b"", 1, (), None, waits), {})
+def test_wait_for_ready_never_waits_for_just_one_instance(config, arguments):
+    channels = Channels(config, a=READY, b=FAILING)
+    fixed = CallRoute(channels.present, arguments, is_movable=False)
+    assert (fixed.use.channel, fixed.arguments()) == ("ab", arguments)
+    fixed.end()
+    movable = CallRoute(channels.present, arguments, is_movable=True)
+    assert movable.use.channel == "a"
+    assert movable.arguments().get((4, "wait_for_ready")) is False
+    channels.states["a"] = FAILING
+    assert movable.move()
+    assert (movable.use, movable.arguments()) == (fixed.use, arguments)
+    assert not channels.closed
+
+
+@pytest.mark.parametrize(
+    ("state", "details", "is_unsent"),
+    [
+        (FAILING, "connections to all backends failing; last error: UNKNOWN: a: refused", True),
+        (FAILING, "connections to all backends failing; last error: UNKNOWN: db: refused", False),
+        (READY, "connections to all backends failing; last error: UNKNOWN: a: refused", False),
+        (FAILING, "Socket closed: a: reset", False),
+    ],
+)
+def test_only_a_call_that_was_certainly_not_sent_may_move(state, details, is_unsent):
+    channels = Channels(a=READY, b=FAILING)
+    route = CallRoute(channels.present, Arguments((b"",), {}), is_movable=True)
+    channels.states["a"] = state
+    assert route.was_not_sent(grpc.StatusCode.UNAVAILABLE, details) is is_unsent
+    assert not route.was_not_sent(grpc.StatusCode.INTERNAL, details)
 
 
 def test_a_call_may_be_dropped_after_its_loop() -> None:
@@ -225,7 +264,7 @@ def test_a_call_may_be_dropped_after_its_loop() -> None:
         channel = AsyncServiceChannel(None, "greeter", None, ())
         targets = [Target("127.0.0.1:1", None)]
         channel._present.lead_to(Routes(targets, targets))
-        return channel._present, channel._present.begin(CALL)[0]
+        return channel._present, channel._present.begin()[0]
 
     present, call = asyncio.run(begin())
     present.lead_to(Routes())
