@@ -236,7 +236,8 @@ class PresentChannels(Generic[C]):
         # Start anywhere, as gRPC does, so that short-lived clients do not all call one instance.
         self._next_index = self._next_combined = random.SystemRandom().getrandbits(30)
         self._unused: list[C] = []
-        self._lock = threading.Lock()
+        # Reentrant, because the finalizer of a dropped call ends it wherever the collector runs.
+        self._lock = threading.RLock()
         self.is_split = False
         """Whether the direct channels differ from the combined ones."""
         self._is_direct_in_use = False

@@ -269,3 +269,16 @@ def test_a_call_may_be_dropped_after_its_loop() -> None:
     present, call = asyncio.run(begin())
     present.lead_to(Routes())
     present.end(call)
+
+
+def test_a_finalizer_may_end_a_call_during_a_change():
+    channels = Channels(a=READY)
+    use, _ = channels.present.begin()
+
+    def open_and_collect(target):
+        channels.present.end(use)
+        return target.addresses
+
+    channels.present._connect = open_and_collect
+    channels.lead_to("b")
+    assert channels.closed == ["a"]
