@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable, Sequence
 from contextlib import suppress
+from functools import partial
 from types import TracebackType
 from typing import Any, ClassVar, Self, TypeAlias
 
@@ -132,7 +133,9 @@ class AsyncServiceChannel(grpc.aio.Channel):
                 arguments = arguments.replace(METADATA, grpc.aio.Metadata(*metadata))
             route = CallRoute(self._present, arguments, is_movable=True)
             try:
-                return kind(route, method, self._wait_for_connection, self._loop)
+                return kind(
+                    _Attempts(kind.arity, route, method, self._wait_for_connection, self._loop)
+                )
             except BaseException:
                 route.end()
                 raise
@@ -214,27 +217,27 @@ class _MultiCallable(ServiceMethod[grpc.aio.Channel]):
         return call
 
 
-class _MovableCall(grpc.aio.Call):
-    """A call with one request, which waits for any instance and moves on if it was not sent.
+class _Attempts:
+    """The attempts of a call with one request, which waits for any instance and moves if unsent.
 
     Each attempt is a call of grpcio. Once the call commits to an attempt, it delegates to it.
     """
 
-    _arity: ClassVar[str]
-
     def __init__(
         self,
+        arity: str,
         route: CallRoute[grpc.aio.Channel],
         method: Arguments,
         wait: Callable[[float | None], Awaitable[None]],
         loop: asyncio.AbstractEventLoop,
     ) -> None:
+        self._arity = arity
         self._route = route
         self._method = method
         self._wait = wait
         self._serialized: bytes | None = None
         self._committed = asyncio.Event()
-        self._callbacks: list[Callable[[Any], None]] = []
+        self._callbacks: list[Callable[[], None]] = []
         self._error: Exception | None = None
         self._attempt: Any = None if route.is_fallback() else self._start()
         self._task = loop.create_task(self._run())
@@ -303,7 +306,7 @@ class _MovableCall(grpc.aio.Call):
     def _end(self, _: object) -> None:
         self._route.end()
         while self._callbacks:
-            self._callbacks.pop(0)(self)
+            self._callbacks.pop(0)()
 
     async def _final(self, *, cancels: bool = False) -> Any:
         """Wait for the last attempt. With ``cancels``, canceling the wait cancels the call."""
@@ -316,8 +319,6 @@ class _MovableCall(grpc.aio.Call):
         if self._error is not None:
             raise self._error
         return self._attempt
-
-    # grpc.aio.Call
 
     def cancel(self) -> bool:
         if self.done():
@@ -337,55 +338,87 @@ class _MovableCall(grpc.aio.Call):
     def time_remaining(self) -> float | None:
         return self._route.time_remaining()
 
-    def add_done_callback(self, callback: Callable[[Any], None]) -> None:
+    def add_done_callback(self, callback: Callable[[], None]) -> None:
         if self.done():
-            callback(self)
+            callback()
         else:
             self._callbacks.append(callback)
 
-    async def initial_metadata(self) -> Any:
-        return await (await self._final()).initial_metadata()
+    async def ask(self, method: str, *, cancels: bool = False) -> Any:
+        """Await a method of the last attempt."""
+        return await getattr(await self._final(cancels=cancels), method)()
 
-    async def trailing_metadata(self) -> Any:
-        return await (await self._final()).trailing_metadata()
-
-    async def code(self) -> Any:
-        return await (await self._final()).code()
-
-    async def details(self) -> Any:
-        return await (await self._final()).details()
-
-    async def debug_error_string(self) -> Any:
-        return await (await self._final()).debug_error_string()
-
-    async def wait_for_connection(self) -> None:
-        await (await self._final(cancels=True)).wait_for_connection()
-
-
-class _UnaryUnaryCall(_MovableCall, grpc.aio.UnaryUnaryCall[Any, Any]):
-    _arity = "unary_unary"
-
-    def __await__(self) -> Generator[Any, None, Any]:
-        return self._response().__await__()
-
-    async def _response(self) -> Any:
+    async def response(self) -> Any:
         return await (await self._final(cancels=True))
 
-
-class _UnaryStreamCall(_MovableCall, grpc.aio.UnaryStreamCall[Any, Any]):
-    _arity = "unary_stream"
-    _responses: AsyncIterator[Any] | None = None
-
-    def __aiter__(self) -> AsyncIterator[Any]:
-        self._responses = self._responses or self._iterate()
-        return self._responses
-
-    async def _iterate(self) -> AsyncIterator[Any]:
+    async def responses(self) -> AsyncIterator[Any]:
         async for response in await self._final(cancels=True):
             yield response
 
-    async def read(self) -> Any:
-        return await (await self._final(cancels=True)).read()
+
+class _MovableCall(grpc.aio.Call):
+    """The interface of a grpcio call for :class:`_Attempts`.
+
+    No method is ``async``: in older grpcio, closing any channel fails while a task runs a method of
+    a call that grpcio did not create.
+    """
+
+    arity: ClassVar[str]
+
+    def __init__(self, attempts: _Attempts) -> None:
+        self._attempts = attempts
+
+    def cancel(self) -> bool:
+        return self._attempts.cancel()
+
+    def cancelled(self) -> bool:
+        return self._attempts.cancelled()
+
+    def done(self) -> bool:
+        return self._attempts.done()
+
+    def time_remaining(self) -> float | None:
+        return self._attempts.time_remaining()
+
+    def add_done_callback(self, callback: Callable[[Any], None]) -> None:
+        self._attempts.add_done_callback(partial(callback, self))
+
+    def initial_metadata(self) -> Any:
+        return self._attempts.ask("initial_metadata")
+
+    def trailing_metadata(self) -> Any:
+        return self._attempts.ask("trailing_metadata")
+
+    def code(self) -> Any:
+        return self._attempts.ask("code")
+
+    def details(self) -> Any:
+        return self._attempts.ask("details")
+
+    def debug_error_string(self) -> Any:
+        return self._attempts.ask("debug_error_string")
+
+    def wait_for_connection(self) -> Any:
+        return self._attempts.ask("wait_for_connection", cancels=True)
+
+
+class _UnaryUnaryCall(_MovableCall, grpc.aio.UnaryUnaryCall[Any, Any]):
+    arity = "unary_unary"
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        return self._attempts.response().__await__()
+
+
+class _UnaryStreamCall(_MovableCall, grpc.aio.UnaryStreamCall[Any, Any]):
+    arity = "unary_stream"
+    _responses: AsyncIterator[Any] | None = None
+
+    def __aiter__(self) -> AsyncIterator[Any]:
+        self._responses = self._responses or self._attempts.responses()
+        return self._responses
+
+    def read(self) -> Any:
+        return self._attempts.ask("read", cancels=True)
 
 
 def _state(channel: grpc.aio.Channel, try_to_connect: bool) -> grpc.ChannelConnectivity:
