@@ -14,6 +14,7 @@ from tests.support.search import __main__ as command
 from tests.support.search import load, runner
 from tests.support.search.faults import KINDS
 from tests.support.search.plan import (
+    FIRST_CONTENTION_SEED,
     FIRST_FEATURE_SEED,
     FIRST_LEADER_SEED,
     App,
@@ -73,7 +74,7 @@ def test_client_with_every_recipe_survives_a_leader_kill():
 
 
 def test_seeds_draw_every_kind_of_fault_and_recipe():
-    plans = [draw(FIRST_LEADER_SEED + number) for number in range(200)]
+    plans = [draw(FIRST_CONTENTION_SEED + number) for number in range(200)]
     assert {plan.proxy for plan in plans} == set(PROXIES)
     assert {fault.kind for plan in plans for fault in plan.faults} == set(KINDS)
     assert {name for plan in plans for app in plan.apps for name in app.recipes} == set(RECIPES)
@@ -174,6 +175,12 @@ def test_seeds_before_the_leaders_keep_their_plans(capsys):
     for seed in [*range(FIRST_FEATURE_SEED, FIRST_LEADER_SEED, 49_999), FIRST_LEADER_SEED - 1]:
         command._print_plan(draw(seed))
     assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "7d71b90f1a33c6be"
+
+
+def test_seeds_before_the_bursts_keep_their_plans(capsys):
+    for seed in [*range(FIRST_LEADER_SEED, FIRST_CONTENTION_SEED, 9999), FIRST_CONTENTION_SEED - 1]:
+        command._print_plan(draw(seed))
+    assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "2be8e6c35af52e11"
 
 
 def test_about_half_of_the_plans_and_their_applications_are_blocking():

@@ -28,6 +28,8 @@ FIRST_OVERLOAD_SEED = 5_000_000
 """Likewise, earlier seeds draw no overload."""
 FIRST_LEADER_SEED = 6_000_000
 """Likewise, earlier seeds draw none of the ingredients of ``_add_leaders``."""
+FIRST_CONTENTION_SEED = 7_000_000
+"""Likewise, earlier seeds draw none of the ``_BURSTS``."""
 INGRESS_SHARE = 0.4
 RARE_SYNC_SECONDS = 600.0
 """A sync interval that outlasts the run."""
@@ -43,6 +45,8 @@ _LEADER_FEATURES = (
     "waiting_instance",
 )
 """The workloads that only ``_add_leaders`` draws."""
+_BURSTS = {"job_burst": 0.3, "add_burst": 0.3, "semaphore_burst": 0.15, "barrier_burst": 0.15}
+"""The workloads that only ``_add_contention`` draws, with their share of the plans."""
 _COMPANIONS = {
     "slow_lead": "leader_task",
     "lead": "election",
@@ -207,7 +211,8 @@ def draw(seed):
     plan = _add_features(plan) if seed >= FIRST_FEATURE_SEED else plan
     plan = _add_misleading_faults(plan) if seed >= FIRST_MISLEADING_SEED else plan
     plan = _add_overload(plan) if seed >= FIRST_OVERLOAD_SEED else plan
-    return _add_leaders(plan) if seed >= FIRST_LEADER_SEED else plan
+    plan = _add_leaders(plan) if seed >= FIRST_LEADER_SEED else plan
+    return _add_contention(plan) if seed >= FIRST_CONTENTION_SEED else plan
 
 
 def blocking_seeds(first=FIRST_FEATURE_SEED):
@@ -275,7 +280,7 @@ def _add_features(plan):
         large_bytes=0,
         recipes=(),
     )
-    names = [name for name in FEATURES if name not in _LEADER_FEATURES]
+    names = [name for name in FEATURES if name not in (*_LEADER_FEATURES, *_BURSTS)]
     apps = [*_with_workloads(apps, dice, names, FEATURE_SHARE), closer]
     if dice.chance("blocking", 0.5):
         chosen = [a for a in apps if dice.chance(a.name, 0.75 if a is closer else 0.45)] or [closer]
@@ -304,6 +309,14 @@ def _add_leaders(plan):
     *apps, closer = _with_workloads(plan.apps, dice, _LEADER_FEATURES, 0.6 if is_full else 0.4)
     plan = replace(plan, apps=(*apps, replace(closer, closes_leaders=dice.chance("closer", 0.6))))
     return _with_fault(plan, dice, "full_store") if is_full else plan
+
+
+def _add_contention(plan):
+    """Add bursts of concurrent callers of one recipe."""
+    apps = plan.apps
+    for name, share in _BURSTS.items():
+        apps = _with_workloads(apps, Dice(plan.seed, "contention"), [name], share)
+    return replace(plan, apps=tuple(apps))
 
 
 def _add_misleading_faults(plan):

@@ -5,6 +5,7 @@ Most bugs patch an ``Async`` class, so their plans run with asyncio clients only
 
 import asyncio
 from contextlib import suppress
+from dataclasses import replace
 from math import inf
 
 from etcd_pinwheel import (
@@ -22,6 +23,7 @@ from . import planted_leaders
 from .features.discovery import CANARY_LABELS
 from .ledger import KEYS
 from .planting import (
+    CONTENTION_SEEDS,
     MISLEADING_SEEDS,
     OVERLOAD_SEEDS,
     Bug,
@@ -51,6 +53,17 @@ _DISCOVERY = "client.operations.endpoint_discovery.Discovery"
 
 
 # Wrappers
+
+
+def without_a_cutoff(original, bid):
+    return original(replace(bid, revision=2**62))
+
+
+def ignoring_a_conflict(original, turn, merged, outcome):
+    """Give the passengers of a merged commit their results, even if its condition failed."""
+    original(turn, merged, outcome)
+    for each in merged.passengers:
+        each._merged = merged
 
 
 async def twice(original, *args, **kwargs):
@@ -499,6 +512,18 @@ BUGS = {
             "testing.SimulatedMember.slow_disk",
             lambda slow, member, seconds: slow(member, seconds or 0.3),
         ),
+    ),
+    "wide_bid_ignores_its_cutoff": Bug(
+        "safety.job",
+        all_of(uses("job_burst"), suffers("lose_responses")),
+        wrapping("client.recipes.job_bid.Bid.txn", without_a_cutoff),
+        seeds=CONTENTION_SEEDS,
+    ),
+    "merged_adds_survive_a_conflict": Bug(
+        "safety.counter",
+        uses("add_burst"),
+        wrapping("client.aio.recipes.turns.AsyncTurn._settle", ignoring_a_conflict),
+        seeds=CONTENTION_SEEDS,
     ),
     **planted_leaders.BUGS,
 }

@@ -47,9 +47,9 @@ RULES = {
     "safety.semaphore": "A semaphore admits its oldest claims, up to the limit.",
     "safety.read_lock": "A lock admits readers or one writer, in order.",
     "safety.barrier": "A barrier blocks until it is released.",
-    "safety.double_barrier": "A double barrier blocks until all participants have arrived.",
+    "safety.double_barrier": "A double barrier's participants enter and leave together.",
     # recipes/jobs.md and recipes/leader.md
-    "safety.job": "A job is neither lost nor run after done().",
+    "safety.job": "A job is not lost, stuck, held twice, miscounted or run after done().",
     "safety.job_order": "Jobs are taken by priority, and then in the order they were added.",
     "safety.dead_letter": "A job moves to the dead-letter queue after its last attempt.",
     "safety.job_delay": "A delayed job is not taken early.",

@@ -132,6 +132,7 @@ async def _run_phases(world, faults_only):
         await world.enable_auth()
     size = max((app.large_bytes for app in plan.apps), default=0)
     await _write(world, LARGE, Put(LARGE_KEY, b"first".ljust(size, b".")))
+    world.started_at = world.now
     async with asyncio.TaskGroup() as group:
         oracle = group.create_task(record.oracle.observe(world))
         apps = [world.hosts[a.name].call(group.create_task, run_app(world, a)) for a in plan.apps]

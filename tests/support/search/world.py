@@ -65,6 +65,8 @@ class SearchCluster:
         """The long-lived client of each application."""
         self.modified = {}
         """The revision of the last put of each key, which transactions compare with."""
+        self.started_at = 0.0
+        """The time from which the start of each fault counts."""
         self.closing = asyncio.Event()
         self.password = PASSWORD
         self.is_password_stale = self.is_breaker_open = False

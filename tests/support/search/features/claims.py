@@ -1,16 +1,19 @@
 """Leases, elections, semaphores and read locks."""
 
 import asyncio
+from contextlib import AsyncExitStack
+from functools import partial
 from itertools import groupby
 from typing import NamedTuple
 
 from etcd_pinwheel import WaitTimedOut, put
 
-from ..limits import SLACK_SECONDS
-from .rounds import POLL_SECONDS, TTL_SECONDS, checks, feature, states
+from ..limits import HEALTHY_CALL_SECONDS, SLACK_SECONDS
+from .rounds import POLL_SECONDS, TTL_SECONDS, checks, feature, states, was_calm_for_all
 
 _HOLD_SECONDS = 2
 _SEMAPHORE_LIMIT = 2
+_CROWD = 4
 
 
 class Held(NamedTuple):
@@ -18,6 +21,12 @@ class Held(NamedTuple):
 
     key: bytes
     since: float
+
+
+class Waited(NamedTuple):
+    """A wait for a semaphore that ended with the note, in any way."""
+
+    value: bytes
 
 
 async def _rely_on(this, lost, key, seconds=_HOLD_SECONDS):
@@ -82,6 +91,23 @@ async def semaphore(etcd, this):
         await _rely_on(this, held.lost, held.key)
 
 
+@feature(pause_seconds=0.1)
+async def semaphore_burst(etcd, this):
+    """Queue so many claims that a waiter watches only some of those ahead."""
+
+    async def hold(value):
+        async with AsyncExitStack() as stack:
+            try:
+                claim = etcd.semaphore("crowded", _SEMAPHORE_LIMIT, ttl=TTL_SECONDS, value=value)
+                held = await stack.enter_async_context(claim)
+            finally:
+                this.note(Waited(value))
+            await _rely_on(this, held.lost, held.key, this.random.uniform(0, 0.7))
+
+    await this.meet()
+    await this.burst([partial(hold, f"{this.id} {n}".encode()) for n in range(_CROWD)])
+
+
 @feature(apps=3, pause_seconds=2)
 async def read_lock(etcd, this):
     is_shared = this.random.random() < 0.6
@@ -90,6 +116,7 @@ async def read_lock(etcd, this):
 
 
 @checks("safety.lease", leased_key, election, lead, semaphore, read_lock)
+@checks("safety.lease", semaphore_burst, only=Held)
 def _lost_precedes_the_expiry(record, note):
     seconds = _seconds_overdue(record, note)
     return seconds > 0 and f"trusted {note.subject.key} for {seconds:.2f} s after it expired"
@@ -101,10 +128,21 @@ def _oldest_candidate_leads(record, note):
     return ahead and f"{note.subject.key} leads before {ahead}"
 
 
-@checks("safety.semaphore", semaphore)
+@checks("safety.semaphore", semaphore, semaphore_burst, only=Held)
 def _holders_are_limited(record, note):
     ahead = _claims_ahead(record, note)
     return len(ahead) >= _SEMAPHORE_LIMIT and f"{note.subject.key} was admitted before {ahead}"
+
+
+@checks("safety.semaphore", semaphore_burst, only=Waited)
+def _waiter_takes_a_free_slot(record, note):
+    end = min(note.end, record.finished_at)
+    since = end - 2 * HEALTHY_CALL_SECONDS
+    claims = states(record, note, b"crowded").at_time(since).values.values()
+    oldest = sorted(claims, key=lambda each: each.created)[:_SEMAPHORE_LIMIT]
+    had_slot = any(each.value == note.subject.value for each in oldest)
+    is_calm = since > record.recovered_at or was_calm_for_all(record, note.start, end)
+    return had_slot and is_calm and f"{note.subject.value} still waited 2 s after its turn"
 
 
 @checks("safety.read_lock", read_lock)

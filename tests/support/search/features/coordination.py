@@ -1,16 +1,19 @@
 """Counters, transactions, groups, barriers, scheduled jobs and the options of job queues."""
 
 import asyncio
+import json
 from contextlib import suppress
 from itertools import pairwise
 
 from etcd_pinwheel import CallError, NotSent, Refused, WaitTimedOut
 
-from .rounds import TTL_SECONDS, checks, feature, states
+from .rounds import TTL_SECONDS, checks, feature, states, was_calm_for_all
 
 _PERIOD_SECONDS = 8
 _DELAY_SECONDS = 2
 _PARTICIPANTS = 2
+_ROUND_SIZE, _CROWD = 3, 4
+_STALL_SECONDS = 2
 
 
 @feature(pause_seconds=1)
@@ -130,6 +133,46 @@ def _all_participants_have_arrived(record, note):
     history = states(record, note, b"meeting.barrier/arrived/").between(note.start, note.end)
     is_early = all(len(each.values) < _PARTICIPANTS for each in history)
     return note.subject and is_early and "entered alone"
+
+
+@feature(pause_seconds=0.1)
+async def barrier_burst(etcd, this):
+    """Bring more participants than two rounds admit, so that some wait far back in the line."""
+
+    async def take_part():
+        entered_at, has_left = None, False
+        with suppress(WaitTimedOut):
+            async with etcd.double_barrier("rally", _ROUND_SIZE, ttl=TTL_SECONDS, timeout=3):
+                entered_at = this.world.now
+                await asyncio.sleep(this.random.uniform(0, 0.3))
+            has_left = True
+        this.note((entered_at, has_left))
+
+    await this.meet()
+    await this.burst([take_part] * _CROWD, share=0.15)
+
+
+@checks("safety.double_barrier", barrier_burst)
+def _each_round_begins_and_ends_together(record, note):
+    entered_at, has_left = note.subject
+    arrivals = states(record, note, b"rally.barrier/arrived/")
+    history = arrivals.between(note.start, entered_at or note.end)
+    if entered_at and all(len(each.values) < _ROUND_SIZE for each in history):
+        return "entered too early"
+    # After the loss of its lease, a participant cannot be matched with its round
+    if not was_calm_for_all(record, note.start - 2 * TTL_SECONDS, note.end):
+        return None
+    if entered_at is None:
+        ends = [*(each.seconds for each in history[1:]), note.end]
+        waits = (
+            end - each.seconds
+            for each, end in zip(history, ends, strict=True)
+            if len(each.values) >= _ROUND_SIZE
+        )
+        return max(waits, default=0) > _STALL_SECONDS and "no round began, despite enough arrivals"
+    (listed,) = states(record, note, b"rally.barrier/entered").at_time(entered_at).values.values()
+    remaining = arrivals.at_time(note.end).values.keys() & map(str.encode, json.loads(listed.value))
+    return (remaining or not has_left) and f"timed out leaving, or left before {sorted(remaining)}"
 
 
 @feature(pause_seconds=5)
