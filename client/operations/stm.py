@@ -40,6 +40,8 @@ MAX_DELAY_SECONDS: Final = 0.5
 
 COMMIT_SAMPLES: Final = 4
 """The number of recent commits that predict the duration of the next."""
+AMPLE_FACTOR: Final = 2.5
+"""Ample time for a commit, in typical commits. It may have to create a marker first."""
 MAX_MARGIN_FRACTION: Final = 0.1
 """The share of its timeout that a call gives up for a commit that only might be too slow."""
 
@@ -77,6 +79,11 @@ class CommitTimes:
 
     def add(self, seconds: float) -> None:
         self._recent = (seconds, *self._recent[: COMMIT_SAMPLES - 1])
+
+    def ample(self) -> float:
+        """Return the seconds in which a commit is very likely to finish."""
+        recent = sorted(self._recent)
+        return AMPLE_FACTOR * recent[len(recent) // 2] if recent else 0.0
 
     def needed(self, timeout: float, *, is_retry: bool) -> float:
         """Return the seconds that a call must have left to start a commit.

@@ -35,9 +35,9 @@ from ..kv import KV
 from ..recipe_core import core_of
 
 STALL_SECONDS: Final = 0.25
-"""How much longer than its previous run a holder's function may take before it loses the turn."""
-MAX_WAIT_SECONDS: Final = 5.0
-"""The limit of one wait, and of how long calls with earlier deadlines can overtake a waiter."""
+"""How much longer than expected a holder's function or commit may take before it loses the turn."""
+MAX_OVERTAKE_SECONDS: Final = 5.0
+"""How long calls with shorter timeouts can overtake a waiter, at most."""
 
 
 class Addition(NamedTuple):
@@ -61,8 +61,23 @@ class _Line:
         self.latest_identity: Hashable = None
 
     def first(self) -> Turn | None:
-        """Return the call whose turn is next. It alone checks whether the holder has stalled."""
+        """Return the call that checks whether the holder has stalled."""
         return next((each for each in self.waiting if not each._merged), None)
+
+    def successor(self, safe_deadline: float) -> Turn | None:
+        """Return the first call that has ample time for a commit, or else the one that has most.
+
+        In a line that is too long, the first call is always about to time out. A commit that is cut
+        off loses its marker, which makes the next one slower, until none finishes.
+        """
+        best = None
+        for each in self.waiting:
+            if not each._merged:
+                if each._deadline >= safe_deadline:
+                    return each
+                if best is None or each._deadline > best._deadline:
+                    best = each
+        return best
 
     def wake_first(self) -> None:
         if first := self.first():
@@ -104,7 +119,7 @@ class Turn:
         self._owner = running() if self._can_wait else None
         self._deadline = deadline
         self._timeout = timeout = deadline - self._now()
-        self._rank = min(deadline, self._now() + MAX_WAIT_SECONDS)
+        self._rank = self._now() + min(timeout / 2, MAX_OVERTAKE_SECONDS)
         self._addition = addition
         self._identity: Hashable = object()
         if not caller.has_interceptors:  # they may take an identity from anywhere, or edit values
@@ -122,7 +137,8 @@ class Turn:
         self._held: list[_Line] = []
         self._woken: Event | None = None
         self._run_seconds = 0.0
-        self._overdue_at = inf
+        self._step = (self._now(), 0.0)
+        """When the call's current step began, and how long it should take."""
         self._merged: _MergedCommit | None = None
         """The commit of another call that includes this one's addition."""
         self.attempts = 1
@@ -136,6 +152,7 @@ class Turn:
         if not self._has_time(delay, is_retry=True):
             raise timed_out(self.attempts)
         self.attempts += 1
+        self._expect(delay)
 
     def _check_time(self) -> None:
         if not self._has_time(is_retry=self.attempts > 1):
@@ -147,11 +164,15 @@ class Turn:
 
     def begin_run(self) -> None:
         """Note that the function is about to run, which may take any time."""
-        self._overdue_at = self._now() + self._run_seconds + STALL_SECONDS
+        self._expect(self._run_seconds)
 
     def end_run(self, seconds: float) -> None:
         """Note how long the function and its reads took."""
-        self._run_seconds, self._overdue_at = seconds, inf
+        self._run_seconds = seconds
+        self._expect(self._lines.commit_times.ample())
+
+    def _expect(self, seconds: float) -> None:
+        self._step = (self._now(), seconds)
 
     # Turns
 
@@ -166,10 +187,11 @@ class Turn:
         """
         self._check_time()
         caller = self._core.caller
-        # An interceptor may map one name to several keys, which their creation tells apart
+        # An interceptor may map one name to several keys, which only their creation tells apart
         names: list[Hashable] = [
             (caller.full_key(key), created if caller.has_interceptors else 0)
             for key, created in attempt.replaced_keys().items()
+            if created or not caller.has_interceptors
         ]
         if not (names and self._can_wait) or self._core.is_forked:
             return None
@@ -218,43 +240,47 @@ class Turn:
         self._held.append(line)
 
     def _wait(self, line: _Line, attempt: StmAttempt) -> StmAttempt | None:
-        """Wait for half of the remaining time. The rest suffices to proceed without a turn."""
-        until = self._now() + min((self._deadline - self._now()) / 2, MAX_WAIT_SECONDS)
         while True:
             with self._lines.lock:
-                now = self._now()
+                seconds = self._deadline - self._now()
                 if merged := self._merged:
-                    if merged.outcome is not None or now >= self._deadline:
+                    if merged.outcome is not None or seconds <= 0:
                         _response_of(merged)
                         self.result = merged.passengers[self]
                         return None
-                    seconds = self._deadline - now
-                else:
-                    if not self._held and line.holder and now >= line.holder._overdue_at:
+                elif self._held:  # it may have lost the turn again already
+                    return self._proceed(line, attempt)
+                elif seconds <= 0:
+                    line.waiting.remove(self)  # under this lock, or a merged commit could take it
+                    raise timed_out(self.attempts)
+                elif line.first() is self:
+                    if (patience := self._patience(line.holder)) <= 0:
                         self._pass_on(line)
-                    if self._held or now >= until:  # it may have lost the turn again already
-                        return self._proceed(line, attempt)
-                    seconds = min(until - now, STALL_SECONDS if line.first() is self else inf)
+                        continue
+                    seconds = min(seconds, patience, STALL_SECONDS)
                 self._woken = woken = Event()
             woken.wait(seconds)
 
+    def _patience(self, holder: Turn | None) -> float:
+        """Return the seconds until a holder counts as stuck, as on a member that others avoid."""
+        if holder is None:
+            return 0.0
+        began, expected = holder._step
+        return began + min(expected + STALL_SECONDS, self._timeout / 2) - self._now()
+
     def _proceed(self, line: _Line, attempt: StmAttempt) -> StmAttempt | None:
-        """End a wait with or without the turn. Return the next attempt if this one is outdated."""
-        if not self._held:
-            line.waiting.remove(self)  # under the same lock, or a merged commit could include it
+        """Begin a turn. Return the next attempt if this one is outdated."""
         latest = line.latest
         if latest is None or latest.revision <= attempt.revision:
             self._check_time()
-            if not self._held:  # the holder is stuck, maybe on a member that new calls avoid
-                self._hold(line)
-            self._overdue_at = inf
+            self._expect(self._lines.commit_times.ample())
             return None
         return attempt.rebased(latest if line.latest_identity == self._identity else None)
 
     def _pass_on(self, line: _Line) -> None:
-        """Give the turn to the first call that can use it."""
+        """Give the turn to the next call that can use it."""
         line.holder = None
-        if following := line.first():
+        if following := line.successor(self._now() + self._lines.commit_times.ample()):
             line.waiting.remove(following)
             following._hold(line)
             following.begin_run()  # its thread may be suspended by a signal handler

@@ -46,7 +46,7 @@ def holder(client, monkeypatch):
         return commit(*args, **kwargs)
 
     monkeypatch.setattr(KV, "commit", stop_first)
-    monkeypatch.setattr(turns, "MAX_WAIT_SECONDS", SECONDS)
+    monkeypatch.setattr(turns, "STALL_SECONDS", SECONDS)
     with ThreadPoolExecutor(1) as pool:
         added = pool.submit(client.counter("n").add)
         assert stopped.wait(SECONDS)

@@ -1,6 +1,8 @@
 """Concurrent atomic updates by the tasks or threads of one client."""
 
 import asyncio
+import math
+from collections import Counter
 from contextlib import suppress
 from contextvars import ContextVar
 from itertools import pairwise
@@ -262,6 +264,33 @@ async def test_a_short_timeout_overtakes_long_ones(slow):
     await asyncio.gather(*patient)
 
 
+async def keep_calling(call, seconds):
+    """Count the outcomes of calls that follow each other for a while."""
+    outcomes, until = Counter(), now() + seconds
+    while now() < until:
+        (result,) = await together([call()])
+        outcomes[type(result) if isinstance(result, Exception) else "ok"] += 1
+    return outcomes
+
+
+@pytest.mark.parametrize("timeouts", [[5 * FSYNC], [3 * FSYNC, 50 * FSYNC]], ids=["same", "mixed"])
+async def test_a_line_that_is_too_long_keeps_committing(slow, timeouts):
+    etcd = await slow()
+    for _ in range(4):
+        await etcd.counter("other").add()
+
+    async def work(index):
+        await asyncio.sleep(index * FSYNC / 3)
+        timeout = timeouts[index % len(timeouts)]
+        return await keep_calling(lambda: etcd.update("n", increment, timeout=timeout), 60 * FSYNC)
+
+    outcomes = await asyncio.gather(*map(work, range(12)))
+    assert {kind for each in outcomes for kind in each} == {"ok", WaitTimedOut}
+    assert sum(each["ok"] for each in outcomes) >= 45
+    if len(timeouts) > 1:
+        assert not any(each[WaitTimedOut] for each in outcomes[1::2]), "patient calls succeed"
+
+
 async def test_each_caller_learns_of_an_outage(cluster, slow):
     etcd = await slow()
     with outage(cluster):
@@ -270,12 +299,15 @@ async def test_each_caller_learns_of_an_outage(cluster, slow):
     assert {type(each) for each in results} == {NotSent}
 
 
-async def test_a_stuck_commit_holds_up_others_for_half_of_their_timeout(slow, monkeypatch):
+@pytest.mark.parametrize("timeout", [0.4, math.inf])
+async def test_a_stuck_commit_loses_its_turn(slow, monkeypatch, timeout):
     etcd = await slow()
     with monkeypatch.context() as patch:
         patch.setattr(AsyncKV, "commit", lambda *_, **__: asyncio.Future())
         (stuck,) = await start([etcd.counter("n").add()])
-    assert sorted(await together(etcd.counter("n").add(timeout=1) for _ in range(3))) == [1, 2, 3]
+    async with asyncio.timeout(2 * turns.STALL_SECONDS):
+        results = await together(etcd.counter("n").add(timeout=timeout) for _ in range(3))
+    assert sorted(results) == [1, 2, 3]
     stuck.cancel()
     await together([stuck])
 
@@ -392,11 +424,13 @@ async def test_interceptors_see_each_addition_in_its_own_context(slow):
 
     writers = []
     etcd = await slow(interceptors=[Audit()])
+    await etcd.put("n", "0")
     await together(as_caller(each, etcd.counter("n").add()) for each in range(CALLERS))
     assert sorted(writers) == list(range(CALLERS))
 
 
-async def test_keys_that_an_interceptor_separates_share_no_turns(slow):
+@pytest.mark.parametrize("exist", [True, False])
+async def test_keys_that_an_interceptor_separates_share_no_turns(slow, exist):
     class Tenants(Interceptor):
         def before(self, call):
             request = call.request
@@ -410,7 +444,7 @@ async def test_keys_that_an_interceptor_separates_share_no_turns(slow):
 
     etcd, plain = await slow(interceptors=[Tenants()]), await slow()
     tenants = [b"%d" % each for each in range(CALLERS)]
-    for each in tenants:
+    for each in tenants if exist else ():
         await plain.put(b"n" + each, "0")
     calls = (as_caller(each, etcd.counter("n").add(timeout=10 * FSYNC)) for each in tenants)
     assert await together(calls) == [1] * CALLERS
