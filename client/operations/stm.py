@@ -85,6 +85,10 @@ class CommitTimes:
         recent = sorted(self._recent)
         return AMPLE_FACTOR * recent[len(recent) // 2] if recent else 0.0
 
+    def gap(self) -> float:
+        """Return the seconds in which a rival can learn of its conflict and send another commit."""
+        return min(2 * min(self._recent, default=0.0), MAX_DELAY_SECONDS)
+
     def needed(self, timeout: float, *, is_retry: bool) -> float:
         """Return the seconds that a call must have left to start a commit.
 

@@ -27,7 +27,7 @@ from ...error_handler.retry_modes import Retry
 from ...errors import ClientClosed, EtcdError, LeaseNotFound, TimedOut
 from ...operations.stm import CommitTimes, StmAttempt, timed_out
 from ...results import TxnResult
-from ...runtime.async_waiting import Condition, Event, can_wait, running, shielded
+from ...runtime.async_waiting import Condition, Event, can_wait, running, shielded, sleep
 from ...runtime.contexts import variables_of
 from ...runtime.flow import DEADLINE_TEXT
 from ..kv import AsyncKV
@@ -37,6 +37,8 @@ STALL_SECONDS: Final = 0.25
 """How much longer than expected a holder's function or commit may take before it loses the turn."""
 MAX_OVERTAKE_SECONDS: Final = 5.0
 """How long calls with shorter timeouts can overtake a waiter, at most."""
+MAX_STREAK: Final = 8
+"""The number of commits in a row after which a line leaves a gap for other writers."""
 
 
 class Addition(NamedTuple):
@@ -58,6 +60,8 @@ class _Line:
         self.latest: StmAttempt | None = None
         """The keys as the last commit left or found them."""
         self.latest_identity: Hashable = None
+        self.streak = 0
+        """The commits that have succeeded since the last conflict or gap."""
 
     def first(self) -> AsyncTurn | None:
         """Return the call that checks whether the holder has stalled."""
@@ -312,6 +316,8 @@ class AsyncTurn:
 
     async def commit(self, attempt: StmAttempt, retry: Retry) -> TxnResult:
         """Commit an attempt. An addition takes the waiting ones along."""
+        if any(line.streak >= MAX_STREAK for line in self._held):
+            await self._leave_gap()
         self._check_time()
         began, response = self._now(), None
         if self._addition and self._has_waiters():
@@ -320,8 +326,18 @@ class AsyncTurn:
             response = await self._commit(attempt, retry, self._deadline)
         self._lines.commit_times.add(self._now() - began)
         if self._has_waiters():
-            self._publish(attempt.applied(response) if response else attempt.again(response))
+            self._publish(attempt, response)
         return response
+
+    async def _leave_gap(self) -> None:
+        """Let other writers commit. They learn of each commit only after the next has been sent."""
+        times = self._lines.commit_times
+        gap, ample = times.gap(), times.ample()
+        if self._now() + gap + ample < self._deadline:
+            for line in self._held:
+                line.streak = 0
+            self._expect(gap + ample)
+            await sleep(gap)
 
     async def _commit(self, attempt: StmAttempt, retry: Retry, deadline: float) -> TxnResult:
         txn = attempt.commit()
@@ -332,10 +348,12 @@ class AsyncTurn:
         return any(line.waiting for line in self._held) and not self._core.is_forked
 
     @shielded
-    def _publish(self, latest: StmAttempt) -> None:
+    def _publish(self, attempt: StmAttempt, response: TxnResult) -> None:
+        latest = attempt.applied(response) if response else attempt.again(response)
         with self._lines.lock:
             for line in self._held:
                 line.latest, line.latest_identity = latest, self._identity
+                line.streak = line.streak + 1 if response else 0
 
     @shielded
     async def _commit_merged(self, attempt: StmAttempt, key: bytes) -> TxnResult | None:

@@ -30,7 +30,7 @@ from ...operations.stm import CommitTimes, StmAttempt, timed_out
 from ...results import TxnResult
 from ...runtime.contexts import variables_of
 from ...runtime.flow import DEADLINE_TEXT
-from ...runtime.waiting import Condition, Event, can_wait, running, shielded
+from ...runtime.waiting import Condition, Event, can_wait, running, shielded, sleep
 from ..kv import KV
 from ..recipe_core import core_of
 
@@ -38,6 +38,8 @@ STALL_SECONDS: Final = 0.25
 """How much longer than expected a holder's function or commit may take before it loses the turn."""
 MAX_OVERTAKE_SECONDS: Final = 5.0
 """How long calls with shorter timeouts can overtake a waiter, at most."""
+MAX_STREAK: Final = 8
+"""The number of commits in a row after which a line leaves a gap for other writers."""
 
 
 class Addition(NamedTuple):
@@ -59,6 +61,8 @@ class _Line:
         self.latest: StmAttempt | None = None
         """The keys as the last commit left or found them."""
         self.latest_identity: Hashable = None
+        self.streak = 0
+        """The commits that have succeeded since the last conflict or gap."""
 
     def first(self) -> Turn | None:
         """Return the call that checks whether the holder has stalled."""
@@ -313,6 +317,8 @@ class Turn:
 
     def commit(self, attempt: StmAttempt, retry: Retry) -> TxnResult:
         """Commit an attempt. An addition takes the waiting ones along."""
+        if any(line.streak >= MAX_STREAK for line in self._held):
+            self._leave_gap()
         self._check_time()
         began, response = self._now(), None
         if self._addition and self._has_waiters():
@@ -321,8 +327,18 @@ class Turn:
             response = self._commit(attempt, retry, self._deadline)
         self._lines.commit_times.add(self._now() - began)
         if self._has_waiters():
-            self._publish(attempt.applied(response) if response else attempt.again(response))
+            self._publish(attempt, response)
         return response
+
+    def _leave_gap(self) -> None:
+        """Let other writers commit. They learn of each commit only after the next has been sent."""
+        times = self._lines.commit_times
+        gap, ample = times.gap(), times.ample()
+        if self._now() + gap + ample < self._deadline:
+            for line in self._held:
+                line.streak = 0
+            self._expect(gap + ample)
+            sleep(gap)
 
     def _commit(self, attempt: StmAttempt, retry: Retry, deadline: float) -> TxnResult:
         txn = attempt.commit()
@@ -333,10 +349,12 @@ class Turn:
         return any(line.waiting for line in self._held) and not self._core.is_forked
 
     @shielded
-    def _publish(self, latest: StmAttempt) -> None:
+    def _publish(self, attempt: StmAttempt, response: TxnResult) -> None:
+        latest = attempt.applied(response) if response else attempt.again(response)
         with self._lines.lock:
             for line in self._held:
                 line.latest, line.latest_identity = latest, self._identity
+                line.streak = line.streak + 1 if response else 0
 
     @shielded
     def _commit_merged(self, attempt: StmAttempt, key: bytes) -> TxnResult | None:

@@ -135,6 +135,24 @@ def test_contending_updates_are_as_fast_as_a_manual_retry_loop(clients: int, see
     assert sum(ours) > 0.9 * sum(by_hand)
 
 
+@pytest.mark.parametrize("rivals", [1, 4])
+def test_a_client_with_many_callers_starves_no_other(rivals: int) -> None:
+    """The other client is slightly farther away, so it loses every direct race."""
+    server, done = Server(0), [0, 0]
+    clients: list[Any] = [KV(server, 10 * WAY_SECONDS), KV(server, 12 * WAY_SECONDS)]
+
+    async def work(number: int) -> None:
+        while (kv := clients[number]).now() < 3.0:
+            await transaction.update(kv, "n", lambda _: "new", None, "safe", 1.0)
+            done[number] += 1
+
+    async def work_together() -> None:
+        await asyncio.gather(*map(work, [0] * 4 + [1] * rivals))
+
+    fresh_loop().run_until_complete(work_together())
+    assert min(done) > max(done) / 20
+
+
 def test_a_rerun_sees_the_latest_values(monkeypatch: pytest.MonkeyPatch) -> None:
     """After a backoff it rereads. Without one, it reuses what the failed commit read."""
     server = Server(0)
