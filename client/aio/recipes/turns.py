@@ -7,7 +7,7 @@ Rule 1: turns only save work. The conditions of each commit keep it safe, so a c
 without a turn, and a turn may be taken from its holder at any time.
 Rule 2: a call waits for at most one key, and holds no turn meanwhile, so waits form no cycle.
 Rule 3: values and commits are shared only by calls that etcd and the application cannot tell apart.
-Rule 4: a merged commit belongs to none of its calls, so it outlasts their cancellations.
+Rule 4: a merged commit belongs to none of its calls, so it continues until the last has left.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from ...error_handler.retry_modes import Retry
 from ...errors import ClientClosed, EtcdError, LeaseNotFound, TimedOut
 from ...operations.stm import CommitTimes, StmAttempt, timed_out
 from ...results import TxnResult
-from ...runtime.async_waiting import Condition, Event, can_wait, running, shielded, sleep
+from ...runtime.async_waiting import Condition, Event, can_wait, run_until, running, shielded, sleep
 from ...runtime.contexts import variables_of
 from ...runtime.flow import DEADLINE_TEXT
 from ..kv import AsyncKV
@@ -96,6 +96,15 @@ class _MergedCommit:
         """The counter's value after each one's addition."""
         self.ended = Event()
         self.outcome: TxnResult | Exception | None = None
+        self.abandoned = Event()
+        self._calls = 1 + len(passengers)
+
+    def drop_call(self) -> None:
+        """Note that a call waits no longer. The caller holds the lock of the lines."""
+        self._calls -= 1
+        if not self._calls:
+            with suppress(RuntimeError):  # the event loop is closed
+                self.abandoned.set()
 
 
 class _Lines:
@@ -210,6 +219,8 @@ class AsyncTurn:
             return await self._wait(line, attempt)
         finally:
             with self._lines.lock:
+                if self._merged:
+                    self._merged.drop_call()
                 self._merged = None
                 if self in line.waiting:
                     line.waiting.remove(self)
@@ -372,7 +383,11 @@ class AsyncTurn:
             self._settle(merged, None)
             attempt.amend(key, own)
             return None
-        await merged.ended.wait(max(self._deadline - self._now(), 0.0))
+        try:
+            await merged.ended.wait(max(self._deadline - self._now(), 0.0))
+        finally:
+            with self._lines.lock:
+                merged.drop_call()
         return _response_of(merged)
 
     def _passengers(self, line: _Line, value: bytes | None) -> dict[AsyncTurn, bytes]:
@@ -387,10 +402,12 @@ class AsyncTurn:
     async def _send(self, merged: _MergedCommit, attempt: StmAttempt, context: Context) -> None:
         """Send a merged commit, for as long as any of its calls may wait for it."""
         deadline = max(each._deadline for each in (self, *merged.passengers))
-        outcome: TxnResult | Exception = ClientClosed("the client's event loop is shutting down")
+        commit = partial(self._commit, attempt, "exactly_once", deadline)
+        outcome: TxnResult | Exception | None
+        outcome = ClientClosed("the client's event loop is shutting down")
         try:
             with variables_of(context):  # for traces and logs
-                outcome = await self._commit(attempt, "exactly_once", deadline)
+                outcome = await run_until(merged.abandoned.wait, commit)
         except Exception as error:
             outcome = error.with_traceback(None)  # the cycle would keep the client alive
         finally:

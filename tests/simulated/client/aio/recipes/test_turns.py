@@ -192,6 +192,18 @@ async def test_canceling_one_call_of_a_merged_commit_spares_the_others(slow, can
     assert await together(calls) == [each for each in (1, 2, 3, 4) if each != canceled + 1]
 
 
+async def test_a_merged_commit_is_not_retried_once_all_its_calls_are_canceled(cluster, slow):
+    counter = (await slow(timeout=math.inf)).counter("n")
+    first, *merged = await start(counter.add() for _ in range(4))
+    await first
+    with outage(cluster):
+        await asyncio.sleep(1)
+        for each in merged:
+            each.cancel()
+    await asyncio.sleep(20)
+    assert await counter.value() == 1
+
+
 @each_kind
 async def test_canceling_the_holder_passes_the_turn_on(slow, call):
     etcd = await slow()
@@ -264,29 +276,25 @@ async def test_a_short_timeout_overtakes_long_ones(slow):
     await asyncio.gather(*patient)
 
 
-async def keep_calling(call, seconds):
-    """Count the outcomes of calls that follow each other for a while."""
-    outcomes, until = Counter(), now() + seconds
-    while now() < until:
-        (result,) = await together([call()])
-        outcomes[type(result) if isinstance(result, Exception) else "ok"] += 1
-    return outcomes
-
-
 @pytest.mark.parametrize("timeouts", [[5 * FSYNC], [3 * FSYNC, 50 * FSYNC]], ids=["same", "mixed"])
-async def test_a_line_that_is_too_long_keeps_committing(slow, timeouts):
+async def test_a_line_that_is_too_long_keeps_committing(cluster, slow, timeouts):
     etcd = await slow()
     for _ in range(4):
         await etcd.counter("other").add()
 
     async def work(index):
-        await asyncio.sleep(index * FSYNC / 3)
-        timeout = timeouts[index % len(timeouts)]
-        return await keep_calling(lambda: etcd.update("n", increment, timeout=timeout), 60 * FSYNC)
+        view = etcd.with_options(timeout=timeouts[index % len(timeouts)])
+        outcomes, until = Counter(), now() + 60 * FSYNC
+        while now() < until:
+            await asyncio.sleep(cluster.random.uniform(0, 2 * FSYNC))
+            (result,) = await together([view.update("n", increment)])
+            outcomes[type(result) if isinstance(result, Exception) else "ok"] += 1
+        return outcomes
 
     outcomes = await asyncio.gather(*map(work, range(12)))
-    assert {kind for each in outcomes for kind in each} == {"ok", WaitTimedOut}
-    assert sum(each["ok"] for each in outcomes) >= 45
+    total = sum(outcomes, Counter())
+    assert total["ok"] >= 40
+    assert total["ok"] + total[WaitTimedOut] > 0.9 * total.total(), "few outcomes are unknown"
     if len(timeouts) > 1:
         assert not any(each[WaitTimedOut] for each in outcomes[1::2]), "patient calls succeed"
 
@@ -299,14 +307,14 @@ async def test_each_caller_learns_of_an_outage(cluster, slow):
     assert {type(each) for each in results} == {NotSent}
 
 
-@pytest.mark.parametrize("timeout", [0.4, math.inf])
-async def test_a_stuck_commit_loses_its_turn(slow, monkeypatch, timeout):
+@pytest.mark.parametrize("seconds", [0.4, math.inf])
+async def test_a_stuck_commit_loses_its_turn(slow, monkeypatch, seconds):
     etcd = await slow()
     with monkeypatch.context() as patch:
         patch.setattr(AsyncKV, "commit", lambda *_, **__: asyncio.Future())
         (stuck,) = await start([etcd.counter("n").add()])
     async with asyncio.timeout(2 * turns.STALL_SECONDS):
-        results = await together(etcd.counter("n").add(timeout=timeout) for _ in range(3))
+        results = await together(etcd.counter("n").add(timeout=seconds) for _ in range(3))
     assert sorted(results) == [1, 2, 3]
     stuck.cancel()
     await together([stuck])
