@@ -22,7 +22,7 @@ from ...errors import (
 from ...keys import KeyLike, LeaseLike, to_bytes
 from ...operations.lease import grant_until_known, revoke, to_ttl
 from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds, timed_out
-from ...runtime.waiting import call, check_callback, sleep
+from ...runtime.waiting import call, can_wait, check_callback, sleep
 from ..kv import KV
 from ..recipe_core import RecipeCore, core_of, kv_of
 from .turns import Addition, Turn
@@ -127,13 +127,15 @@ def _transact(
     caller = core_of(kv).caller
     deadline = caller.deadline(timeout)
     attempt, turn = StmAttempt(isolation), Turn(kv, deadline, addition)
+    # `call` declares that this thread holds no lock, so a finalizer's reads would deadlock in it
+    is_reentrant = not can_wait()
     try:
         while True:
             began = caller.now()
             transaction = Transaction(kv, attempt, deadline)
             try:
                 turn.begin_run()
-                result: T = call(function, transaction)
+                result: T = function(transaction) if is_reentrant else call(function, transaction)
             except Compacted:
                 if not transaction._is_compacted:  # raised by another call inside the function
                     raise

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from etcd_pinwheel import Client
+from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.sync.kv import KV
 from etcd_pinwheel.client.sync.recipes import turns
 from tests.support.plugins.skips import not_applicable
@@ -70,6 +71,23 @@ def test_a_finalizer_can_add_while_its_thread_has_the_lock(client, monkeypatch):
     hold, results = turns.Turn._hold, []
     monkeypatch.setattr(turns.Turn, "_hold", with_finalizer)
     assert (client.counter("n").add(), results) == (11, [10])
+
+
+def test_a_finalizer_does_not_read_on_the_channel_that_it_interrupted(client, monkeypatch):
+    """The thread may hold that channel's lock."""
+
+    def with_finalizer(channel, *args):
+        channels.append(channel)
+        if len(channels) == 1:
+            client.counter("n").add()
+            client.transact(lambda tx: tx.get("n"))
+            monkeypatch.undo()
+        return pick(channel, *args)
+
+    pick, channels = Channel.pick, []
+    monkeypatch.setattr(Channel, "pick", with_finalizer)
+    assert client.counter("n").value() == 1
+    assert channels.count(channels[0]) == 1 < len(channels)
 
 
 def add_with_signal(client, handler):
