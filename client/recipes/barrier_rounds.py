@@ -7,39 +7,35 @@ waiter may replace the list with the oldest arrivals.
 Watching every arrival and departure would cost each participant one event per participant, so a
 waiter watches the list and as little else as it can:
 
-* The arrival that completes a round writes the list. Its predecessor watches for that arrival, in
-  case the last participant hangs or crashes between its two writes.
+* The arrival that completes a round writes the list. The few before it watch for that arrival, in
+  case it hangs or crashes between its two writes. If they all do, each will either resume and write
+  the list, or expire and no longer count.
 * A round cannot end before any one of its participants has left, so a waiter for that end watches
-  one participant at a time. If they leave in random order, that takes about ln(count) events.
-* In a large round, the last to leave empties the list, and a waiter relies on that after it has
-  watched a few participants.
+  one participant at a time, at random. That takes about ln(count) events.
+* A large round has a baton, ``baton/<revision of the list in hex>``, which is attached to the lease
+  of a participant that has not left. This carrier attaches it to another's lease before it leaves,
+  so a waiter that watches for the baton's deletion gets one event. A carrier that crashes or does
+  not know of batons takes it along, which wakes the waiters. The baton only saves events: reading
+  the arrivals decides whether a round has ended.
 * A waiter that is more than a round away watches its nearest predecessors, as in a semaphore.
-
-A waiter that relies on another's write also polls, so that no number of hung or crashed
-participants can block it.
 """
 
 from __future__ import annotations
 
 import json
 from dataclasses import dataclass
-from random import Random
 from typing import Final
 
 from ..keys import bytes_of, prefix_end, text_of
-from ..operations.compare import mod_revision
-from ..operations.txn import Op, Txn, get, put
+from ..operations.compare import create_revision, mod_revision
+from ..operations.txn import Txn, get, put
 from ..results import KeyValue, RangeResult, TxnResult
 from ..stored_json import load_json
 
-MAX_SMALL_COUNT: Final = 32
-"""Up to this count, a waiter watches participants until the round ends: under 4 on average."""
-MAX_WATCHED: Final = 3
-"""The number of participants of a larger round that a waiter watches, one after another."""
-POLLS_PER_SECOND: Final = 20
-"""The limit on the average rate at which the waiters of one round poll, taken together."""
-MIN_POLL_SECONDS: Final = 2.0
-"""The shortest average delay between the polls of one waiter."""
+BACKUPS: Final = 3
+"""A waiter watches new arrivals if at most this many are missing."""
+MAX_COUNT_WITHOUT_BATON: Final = 32
+"""Up to this count, watching the participants themselves takes about 3 events on average."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +55,11 @@ class Round:
         except (ValueError, TypeError):  # The next round replaces a malformed list.
             return cls(mod_revision=kv.mod_revision)
 
+    @property
+    def has_baton(self) -> bool:
+        """Whether the round is large enough to use a baton."""
+        return len(self.members) > MAX_COUNT_WITHOUT_BATON
+
 
 @dataclass(frozen=True, slots=True)
 class Arrivals:
@@ -66,15 +67,16 @@ class Arrivals:
 
     revision: int
     round: Round
-    has_own: bool
-    """Whether the reader's key exists."""
     count: int
     keys: list[bytes]
     """The keys of all arrivals, oldest first. Empty if they were only counted."""
+    baton: KeyValue | None
+    """The baton of ``round``."""
 
-    def remaining(self, of: Round) -> list[bytes]:
-        """Return the participants of a round that have not left, oldest first."""
-        return [key for key in self.keys if key in of.members]
+    @property
+    def remaining(self) -> list[bytes]:
+        """The participants of the round that have not left."""
+        return [key for key in self.keys if key in self.round.members]
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,15 +99,27 @@ class BarrierKeys:
     def key_of(self, lease_id: int) -> bytes:
         return self.arrivals[0] + b"%x" % lease_id
 
-    def look(self, own_key: bytes, known: Round, *writes: Op, with_keys: bool) -> Txn:
-        """Apply any writes and read the barrier. :func:`arrivals_of` parses the result.
+    def baton_of(self, of: Round) -> bytes:
+        return self.prefix + b"baton/%x" % of.mod_revision
 
-        Counting loads no key, and the list is returned only if it differs from ``known``.
-        """
-        arrivals = get(*self.arrivals, keys_only=with_keys, count_only=not with_keys)
-        ops = (*writes, get(own_key, count_only=True), arrivals)
-        is_known = mod_revision(self.list_key) == known.mod_revision
-        return Txn().when(is_known).then(*ops).otherwise(*ops, get(self.list_key))
+    def arrive(self, lease_id: int) -> Txn:
+        """Write an arrival and count them all, which loads no key. :meth:`parse` has the result."""
+        arrival = put(self.key_of(lease_id), lease=lease_id)
+        return Txn().then(arrival, get(*self.arrivals, count_only=True), get(self.list_key))
+
+    def look(self, entered: Round | None) -> Txn:
+        """Read the state of a round, by default the current one. :meth:`parse` has the result."""
+        ops = [get(*self.arrivals, keys_only=True), get(self.prefix + b"baton/", prefix=True)]
+        return Txn().then(*ops, *[get(self.list_key)] if entered is None else [])
+
+    def parse(self, response: TxnResult, entered: Round | None = None) -> Arrivals:
+        """Parse the result of :meth:`arrive` or :meth:`look`."""
+        arrivals, *rest = (each for each in response.responses if isinstance(each, RangeResult))
+        others = {kv.key: kv for found in rest for kv in found}
+        current = entered or Round.of(others.get(self.list_key))
+        keys = [kv.key for kv in sorted(arrivals, key=lambda kv: kv.create_revision)]
+        baton = others.get(self.baton_of(current))
+        return Arrivals(response.revision, current, arrivals.count, keys, baton)
 
     def replace(self, earlier: Round, members: list[bytes]) -> Txn:
         """Write a list, or else read the one that has replaced ``earlier``."""
@@ -113,32 +127,15 @@ class BarrierKeys:
         write = put(self.list_key, json.dumps([text_of(key) for key in members]))
         return Txn().when(is_unchanged).then(write).otherwise(get(self.list_key))
 
-    @property
-    def announces_end(self) -> bool:
-        """Whether the last participant to leave empties the list."""
-        return self.count > MAX_SMALL_COUNT
+    def carrier(self, seen: Arrivals) -> bytes | None:
+        """Return the participant that has the baton, unless it has left."""
+        key = seen.baton and self.key_of(seen.baton.lease)
+        return key if key and key in seen.remaining else None
 
-    def next_to_watch(self, remaining: list[bytes], watched: int, random: Random) -> bytes | None:
-        """Choose a participant to watch after ``watched`` others, or None to rely on the list.
-
-        The newest arrival is the likeliest to finish last. After that, a random choice keeps any
-        order of departures from waking a waiter for each of them.
-        """
-        if self.announces_end and watched >= MAX_WATCHED:
-            return None
-        return random.choice(remaining) if watched else remaining[-1]
-
-    def poll_seconds(self, random: Random) -> float:
-        """Return the delay until a waiter's next poll."""
-        return max(MIN_POLL_SECONDS, self.count / POLLS_PER_SECOND) * random.uniform(0, 2)
-
-
-def arrivals_of(response: TxnResult, known: Round) -> Arrivals:
-    """Parse the result of :meth:`BarrierKeys.look`."""
-    own, arrivals, *lists = (each for each in response.responses if isinstance(each, RangeResult))
-    current = Round.of(next(iter(lists[0]), None)) if lists else known
-    keys = [kv.key for kv in sorted(arrivals, key=lambda kv: kv.create_revision)]
-    return Arrivals(response.revision, current, bool(own.count), arrivals.count, keys)
+    def hand_baton(self, of: Round, carrier: bytes) -> Txn:
+        """Attach the baton to a participant's lease. Raises ValueError if its key names none."""
+        lease_id = int(carrier.removeprefix(self.arrivals[0]), 16)
+        return Txn().when(create_revision(carrier) > 0).then(put(self.baton_of(of), lease=lease_id))
 
 
 def round_after(response: TxnResult, members: list[bytes]) -> Round:

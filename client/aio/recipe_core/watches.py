@@ -89,6 +89,18 @@ class AsyncWatchGroup:
             added._end()
         return added
 
+    @property
+    def established(self) -> bool:
+        """Whether a member is serving any of the watches."""
+        return any(each.established for each in self._watches)
+
+    def __contains__(self, candidate: object) -> bool:
+        return candidate in self._watches
+
+    def clear(self) -> None:
+        """End the current watches."""
+        self.remove(*self._watches)
+
     def remove(self, *ended: AsyncWatch | None) -> None:
         """End some watches. Those that are not in the group are ignored."""
         for each in [one for one in self._watches if one in ended]:

@@ -14,14 +14,12 @@ from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
 from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
-from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import cleanup, run_to_completion, shielded, undone_by
 from ...runtime.clock import monotonic
 from ..lease import AsyncLease
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..sweeper import AsyncSweeper
-from .barrier_waiter import AsyncRoundWaiter
-from .mirror import AsyncMirror
+from .barrier_waiter import AsyncOpeningWaiter, AsyncRoundWaiter
 
 
 class AsyncBarrier:
@@ -115,22 +113,17 @@ class AsyncBarrier:
         Raises:
             WaitTimedOut: The barrier is still closed after ``timeout``.
         """
-        name = text_of(self.name)
-        contents = MirroredKeys(bytes)
-        async with AsyncMirror(self._core, self.name, contents, only_key=True) as keys:
-            closed = keys.kv(name)
+        seconds = wait_seconds("timeout", timeout)
+        waiter = AsyncOpeningWaiter(self._core, self.name)
 
-            def has_opened(_: object) -> bool:
-                """Return whether the barrier has opened, even if it has closed again since."""
-                now = keys.kv(name)
-                same = now and closed and now.create_revision == closed.create_revision
-                return not same
+        def timed_out() -> WaitTimedOut:
+            name = text_of(self.name)
+            return WaitTimedOut(f"barrier {name!r} is still closed after {in_seconds(timeout)} s")
 
-            try:
-                await keys.wait_for(has_opened, timeout=timeout)
-            except WaitTimedOut:
-                text = f"barrier {name!r} is still closed after {in_seconds(timeout)} s"
-                raise WaitTimedOut(text) from None
+        try:
+            await waiter.wait(seconds, timed_out)
+        finally:
+            waiter.close()
 
 
 class AsyncDoubleBarrier:
@@ -188,10 +181,10 @@ class AsyncDoubleBarrier:
             WaitTimedOut: The other participants did not finish within the barrier's ``timeout``.
         """
         try:
-            left_at = 0
+            await self._waiter.prepare_to_leave()
             with suppress(LeaseNotFound):
-                left_at = (await self._lease.revoke()).revision
-            await self._waiter.await_end(left_at, monotonic() + self._wait_seconds)
+                await self._lease.revoke()
+            await self._waiter.await_end(monotonic() + self._wait_seconds)
         finally:
             await self._release()
 

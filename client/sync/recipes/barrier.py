@@ -15,14 +15,12 @@ from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
 from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
-from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, run_to_completion, shielded, undone_by
 from ..lease import Lease
 from ..recipe_core import RecipeCore, kv_of
 from ..sweeper import Sweeper
-from .barrier_waiter import RoundWaiter
-from .mirror import Mirror
+from .barrier_waiter import OpeningWaiter, RoundWaiter
 
 
 class Barrier:
@@ -116,22 +114,17 @@ class Barrier:
         Raises:
             WaitTimedOut: The barrier is still closed after ``timeout``.
         """
-        name = text_of(self.name)
-        contents = MirroredKeys(bytes)
-        with Mirror(self._core, self.name, contents, only_key=True) as keys:
-            closed = keys.kv(name)
+        seconds = wait_seconds("timeout", timeout)
+        waiter = OpeningWaiter(self._core, self.name)
 
-            def has_opened(_: object) -> bool:
-                """Return whether the barrier has opened, even if it has closed again since."""
-                now = keys.kv(name)
-                same = now and closed and now.create_revision == closed.create_revision
-                return not same
+        def timed_out() -> WaitTimedOut:
+            name = text_of(self.name)
+            return WaitTimedOut(f"barrier {name!r} is still closed after {in_seconds(timeout)} s")
 
-            try:
-                keys.wait_for(has_opened, timeout=timeout)
-            except WaitTimedOut:
-                text = f"barrier {name!r} is still closed after {in_seconds(timeout)} s"
-                raise WaitTimedOut(text) from None
+        try:
+            waiter.wait(seconds, timed_out)
+        finally:
+            waiter.close()
 
 
 class DoubleBarrier:
@@ -189,10 +182,10 @@ class DoubleBarrier:
             WaitTimedOut: The other participants did not finish within the barrier's ``timeout``.
         """
         try:
-            left_at = 0
+            self._waiter.prepare_to_leave()
             with suppress(LeaseNotFound):
-                left_at = (self._lease.revoke()).revision
-            self._waiter.await_end(left_at, monotonic() + self._wait_seconds)
+                self._lease.revoke()
+            self._waiter.await_end(monotonic() + self._wait_seconds)
         finally:
             self._release()
 

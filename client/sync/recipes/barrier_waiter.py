@@ -1,10 +1,10 @@
 # Generated from client/aio/recipes/barrier_waiter.py by client/regenerate.py: edit that file.
-"""The waits of one participant of a double barrier. recipes/barrier_rounds.py has the rules."""
+"""The waits of barriers. recipes/barrier_rounds.py has the rules of a double barrier."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -12,63 +12,126 @@ from typing import Final
 from ....base import environment
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
-from ...errors import ClaimLost, Compacted, EtcdError, HistoryLost, WaitTimedOut
+from ...errors import ClaimLost, ClientClosed, Compacted, HistoryLost, WaitTimedOut
 from ...keys import text_of
-from ...operations.txn import Op, put
-from ...recipes.barrier_rounds import (
-    MAX_WATCHED,
-    Arrivals,
-    BarrierKeys,
-    Round,
-    arrivals_of,
-    round_after,
-)
+from ...recipes.barrier_rounds import BACKUPS, Arrivals, BarrierKeys, Round, round_after
 from ...recipes.lock_queue import MAX_WATCHES, Span, spans
+from ...results import RangeResult
+from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import sleep
-from ...streams.watch import EventType, WatchBatch, WatchFilter
+from ...streams.watch import EventType, WatchEvent, WatchFilter
 from ..recipe_core import RecipeCore, kv_of
 from ..recipe_core.watches import WatchGroup
 from ..watch import Watch
 
 FIRST_BACKOFF_SECONDS: Final = 0.05
-MAX_BACKOFF_SECONDS: Final = 1.0
-LAST_CALL_SECONDS: Final = 1.0
-"""The timeout of a request at the end of a wait, so that an outage cannot prolong it by much."""
+MAX_BACKOFF_SECONDS: Final = 10.0
+BRIEF_SECONDS: Final = 1.0
+"""The timeout of a request that a wait can do without, so that an outage delays it little."""
 
 
-class RoundWaiter:
-    """One participant's view of a double barrier, from its arrival to the end of its round."""
+class Waiter:
+    """A series of steps that read and then watch. Once it waits, it outlasts any failure."""
 
-    def __init__(self, core: RecipeCore, keys: BarrierKeys) -> None:
+    def __init__(self, core: RecipeCore, name: bytes) -> None:
         self._core = core
         self._kv = kv_of(core)
-        self._keys = keys
+        self._name = name
         self._random = environment.new_random()
         self._backoff = BackoffSequence(self._random, FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
         self._watches = WatchGroup(core)
-        self._list_watch: Watch | None = None
-        self._own_watch: Watch | None = None
+        self._deadline = math.inf
+        self._is_waiting = False
+
+    def close(self) -> None:
+        """Stop watching."""
+        self._watches.close()
+
+    def _attempt(self, step: Callable[[], object], timed_out: Callable[[], WaitTimedOut]) -> None:
+        """Run a step. After a failure, back off and let the caller run it again."""
+        if self._is_waiting and monotonic() >= self._deadline and not self._watches.established:
+            raise timed_out()  # a last read would only run into the outage
+        try:
+            step()
+        except (ClaimLost, ClientClosed, WaitTimedOut):
+            raise
+        except (Compacted, HistoryLost):
+            self._watches.clear()
+        except Exception as error:  # an interceptor may raise anything
+            if not (waits_out(error, f"barrier {text_of(self._name)}") or self._is_waiting):
+                raise
+            events.unexpected_error(error)
+            if (left := self._deadline - monotonic()) <= 0:
+                raise timed_out() from error
+            self._is_waiting = True
+            self._watches.clear()
+            sleep(min(self._backoff.next_seconds(), left))
+        else:
+            self._backoff.reset()
+
+    def _seconds(self, at_least: float = 0.001) -> float | None:
+        """Return the timeout of a request. None, before the wait has begun, is the client's."""
+        if not self._is_waiting:
+            return None
+        return min(max(self._deadline - monotonic(), at_least), self._core.caller.timeout_seconds)
+
+    def _watch(self, span: Span, after: int, without: WatchFilter = WatchFilter.NOPUT) -> Watch:
+        self._is_waiting = True
+        return self._watches.add(*span, after=after, filters=[without], timeout=self._seconds())
+
+    def _next_events(self) -> Sequence[WatchEvent]:
+        """Wait for events. There are none at the deadline, or if a restore may have happened."""
+        batch = self._watches.next_batch(self._deadline - monotonic())
+        return () if batch is None else batch.events
+
+
+class OpeningWaiter(Waiter):
+    """One wait for a barrier to open."""
+
+    _is_open = False
+
+    def wait(self, seconds: float, timed_out: Callable[[], WaitTimedOut]) -> None:
+        """Wait until the barrier has opened, even if it has closed again since."""
+        found: RangeResult | None = self._kv.range(self._name, keys_only=True)
+        if found is None or not found.kvs:
+            return
+        closed_at, self._deadline = found[0].create_revision, monotonic() + seconds
+        while not self._is_open:
+            if monotonic() >= self._deadline:
+                raise timed_out()
+            self._attempt(partial(self._await_deletion, closed_at, found), timed_out)
+            found = None
+
+    def _await_deletion(self, closed_at: int, found: RangeResult | None) -> None:
+        if found is None:
+            found = self._kv.range(self._name, keys_only=True, timeout=self._seconds())
+        if not found.kvs or found[0].create_revision != closed_at:
+            self._is_open = True
+            return
+        self._watch((self._name, None), found.revision)
+        self._is_open = bool(self._next_events())
+        self._watches.clear()
+
+
+class RoundWaiter(Waiter):
+    """One participant's view of a double barrier, from its arrival to the end of its round."""
+
+    def __init__(self, core: RecipeCore, keys: BarrierKeys) -> None:
+        super().__init__(core, keys.prefix)
+        self._keys = keys
         self.own_key = b""
         self._round = Round()
-        """The latest known list."""
-        self._entered = Round()
-        """The round that this participant is in."""
+        """The latest known list, and later the round that this participant has entered."""
         self._arrival: Arrivals | None = None
         """The state right after this participant's arrival, until it has been acted on."""
         self._arrived = 0
         """The number of arrivals at the latest look."""
-        self._expected = 0
-        """The likely number of arrivals, which decides whether a look reads their keys."""
-        self._watched = (0, 0)
-        """The revision of a list, and how many of its participants this waiter has watched."""
+        self._list_watch: Watch | None = None
+        self._own_watch: Watch | None = None
         self._was_far_back = False
-        self._deadline = math.inf
-        self._has_waited = False
-        self._has_polled = False
-        """Whether the latest wait ended without an event."""
-        self._first_remaining = 0
-        """The number of participants that remained when this one had left."""
+        self._tends_baton = False
+        """Whether this participant has written the baton. Only these few replace a lost one."""
 
     # Entering
 
@@ -80,7 +143,9 @@ class RoundWaiter:
     def arrive(self, lease_id: int, deadline: float) -> None:
         """Write this participant's key."""
         self.own_key, self._deadline = self._keys.key_of(lease_id), deadline
-        self._arrival = self._look(put(self.own_key, lease=lease_id), with_keys=False)
+        self._watch_list()
+        response = self._kv.commit(self._keys.arrive(lease_id), retry="at_least_once")
+        self._arrival = self._keys.parse(response)
 
     def await_listing(self) -> None:
         """Start the next round if that is possible, or else wait until it may be.
@@ -92,43 +157,52 @@ class RoundWaiter:
         self._attempt(self._approach, self._too_few)
 
     def enter(self) -> None:
-        """Record that this participant has entered the current round."""
-        self._entered = self._round
-        self._watches.remove(self._own_watch)
+        """Stop watching while this participant is inside."""
+        self._watches.clear()
+
+    def _watch_list(self) -> None:
+        """Watch the list from now on. A read follows, so that the watch needs no history."""
+        if self._list_watch not in self._watches:
+            timeout = self._seconds(BRIEF_SECONDS)
+            self._list_watch = self._watches.add(self._keys.list_key, timeout=timeout)
 
     def _approach(self) -> None:
-        count, arrival, self._arrival = self._keys.count, self._arrival, None
-        seen = arrival or self._look(with_keys=self._expected >= count)
-        if seen.count >= count and not seen.keys and not self.is_listed:
-            seen = self._look(with_keys=True)
+        count, seen, self._arrival = self._keys.count, self._arrival, None
+        if seen is None or seen.count >= count:
+            self._watch_list()
+            seen = self._look()
+            if self.own_key not in seen.keys:
+                raise ClaimLost(self.own_key, "its lease is gone")
+        self._round, self._arrived = seen.round, seen.count
         if self.is_listed:
             return
-        if not seen.has_own:
-            raise ClaimLost(self.own_key, "its lease is gone")
         ahead = seen.keys[: seen.keys.index(self.own_key)] if seen.keys else []
-        is_far_back, remaining = len(ahead) >= 2 * count, seen.remaining(self._round)
-        if seen.count >= count and not remaining and not is_far_back:
+        is_far_back = len(ahead) >= 2 * count
+        if seen.count >= count and not seen.remaining and not is_far_back:
             self._begin_round(seen.keys[:count])
             return
         if monotonic() >= self._deadline:
             raise self._too_few()
-        if self._own_watch is None:
-            self._own_watch = self._watch(seen, (self.own_key, None), WatchFilter.NOPUT)
+        if self._own_watch not in self._watches:
+            self._own_watch = self._watch((self.own_key, None), seen.revision)
         if is_far_back:
             self._wait_in_line(seen, ahead)
-        elif remaining:
-            self._wait_for_departure(seen, remaining)
-        elif seen is arrival and seen.count == count - 1:
-            self._expected = count
-            self._wait(seen, [self._keys.arrivals], WatchFilter.NODELETE)
+        elif seen.count >= count:
+            self._wait_for_departure(seen)
+        elif count - seen.count <= BACKUPS:
+            arrivals = self._watch(self._keys.arrivals, seen.revision, WatchFilter.NODELETE)
+            self._wait(seen, [arrivals], changes=count - seen.count)
         else:
-            self._wait(seen)
+            self._wait(seen, [])
 
     def _begin_round(self, members: list[bytes]) -> None:
         """Record the participants of a new round, unless another client has just done so."""
+        self._is_waiting = False  # a write that is rejected must not pass for a wait
         listing = self._keys.replace(self._round, members)
-        response = self._kv.commit(listing, retry="at_least_once", timeout=self._seconds())
+        response = self._kv.commit(listing, retry="at_least_once")
         self._round = round_after(response, members)
+        if response.succeeded and self._round.has_baton:
+            self._hand_baton(members)
 
     def _wait_in_line(self, seen: Arrivals, ahead: list[bytes]) -> None:
         """Wait until fewer than ``count`` of the nearest predecessors remain.
@@ -139,8 +213,8 @@ class RoundWaiter:
         nearest = ahead[-(2 * count - 1 if self._was_far_back else count) :]
         self._was_far_back = True
         self._watches.remove(self._list_watch)
-        self._list_watch = None
-        self._wait(seen, spans(nearest, MAX_WATCHES), changes=len(nearest) - count + 1)
+        opened = [self._watch(span, seen.revision) for span in spans(nearest, MAX_WATCHES)]
+        self._wait(seen, opened, changes=len(nearest) - count + 1)
 
     def _too_few(self) -> WaitTimedOut:
         return WaitTimedOut(
@@ -150,160 +224,87 @@ class RoundWaiter:
 
     # Leaving
 
-    def await_end(self, left_at: int, deadline: float) -> None:
-        """Wait until the other participants have left.
+    def prepare_to_leave(self) -> None:
+        """Pass the baton on if this participant carries it."""
+        if self._round.has_baton:
+            with suppress(Exception):
+                baton = self._kv.get(self._keys.baton_of(self._round), timeout=BRIEF_SECONDS)
+                if baton is not None and self._keys.key_of(baton.lease) == self.own_key:
+                    seen = self._look(self._round, BRIEF_SECONDS)
+                    self._hand_baton(seen.remaining)
 
-        ``left_at`` is the revision at which this participant left, or 0 if that is unknown.
-        """
-        self._deadline = deadline
-        self._has_waited = self._has_polled = False
-        while len(self._entered.members) > 1 and not self._is_replaced:
-            self._attempt(partial(self._depart, left_at), self._unfinished)
+    def await_end(self, deadline: float) -> None:
+        """Wait until the other participants have left."""
+        self._deadline, self._is_waiting = deadline, False
+        while len(self._round.members) > 1:
+            self._attempt(self._depart, self._unfinished)
 
-    @property
-    def _is_replaced(self) -> bool:
-        """Whether there is a newer list, which is written only after the round has ended."""
-        return self._round.mod_revision > self._entered.mod_revision
-
-    def _depart(self, left_at: int) -> None:
-        seen = self._look(with_keys=True)
-        if self._is_replaced:
-            return
-        if remaining := [key for key in seen.remaining(self._entered) if key != self.own_key]:
-            self._first_remaining = self._first_remaining or len(remaining)
+    def _depart(self) -> None:
+        seen = self._look(self._round)
+        if set(seen.remaining) - {self.own_key}:
             if monotonic() >= self._deadline:
                 raise self._unfinished()
-            self._wait_for_departure(seen, remaining)
+            self._wait_for_departure(seen)
             return
-        ended, self._entered = self._entered, Round()
-        with suppress(EtcdError):  # the others also poll
-            if self._keys.announces_end and self._must_announce(seen, left_at):
-                emptying = self._keys.replace(ended, [])
-                self._kv.commit(emptying, retry="at_least_once", timeout=LAST_CALL_SECONDS)
-
-    def _must_announce(self, seen: Arrivals, left_at: int) -> bool:
-        """Return whether this participant empties the list. Many may see the end at once.
-
-        The last few to leave do, because the very last may have crashed or belong to release 1.0.0
-        or earlier. Failing that, whoever polls first does.
-        """
-        if self._has_polled or left_at in (0, seen.revision):
-            return True
-        if self._first_remaining > MAX_WATCHED:
-            return False
-        # Those who leave at the same time all find few others, so count them as of this departure.
-        then = self._kv.count(*self._keys.arrivals, revision=left_at, timeout=LAST_CALL_SECONDS)
-        return then - seen.count <= MAX_WATCHED
+        self._round = Round()
+        if seen.baton is not None:  # its carrier's key was deleted, but the lease lives on
+            with suppress(Exception):
+                self._kv.delete(seen.baton.key, retry="at_least_once", timeout=BRIEF_SECONDS)
 
     def _unfinished(self) -> WaitTimedOut:
         where = text_of(self._keys.arrivals[0])
         return WaitTimedOut(f"timed out waiting for the other participants at {where} to finish")
 
     def close(self) -> None:
-        """Stop watching."""
-        self._entered = Round()
-        self._watches.close()
+        """Stop watching, and forget the round."""
+        self._round = Round()
+        super().close()
 
     # Reading and waiting
 
-    def _attempt(self, step: Callable[[], object], timed_out: Callable[[], WaitTimedOut]) -> None:
-        """Run a step that starts with a read. After a transient failure, let the caller retry."""
-        try:
-            step()
-        except (Compacted, HistoryLost):
-            self._start_over()
-        except WaitTimedOut:
-            raise
-        except EtcdError as error:
-            if not waits_out(error, f"double barrier {text_of(self._keys.prefix)}"):
-                raise
-            if (left := self._deadline - monotonic()) <= 0:
-                raise timed_out() from error
-            self._has_waited = True
-            sleep(min(self._backoff.next_seconds(), left))
+    def _look(self, entered: Round | None = None, seconds: float | None = None) -> Arrivals:
+        """Read the barrier. This also runs at the deadline, to report how many have arrived."""
+        timeout = seconds or self._seconds(BRIEF_SECONDS)
+        response = self._kv.commit(self._keys.look(entered), timeout=timeout)
+        return self._keys.parse(response, entered)
+
+    def _any_other(self, participants: list[bytes]) -> bytes:
+        """Choose at random, so that no order of departures wakes a waiter for each of them."""
+        return self._random.choice([key for key in participants if key != self.own_key])
+
+    def _hand_baton(self, participants: list[bytes]) -> None:
+        """Attach the baton to the lease of any other participant. A failure only costs events."""
+        if participants not in ([], [self.own_key]):
+            self._tends_baton = True
+            with suppress(Exception):
+                handing = self._keys.hand_baton(self._round, self._any_other(participants))
+                self._kv.commit(handing, retry="at_least_once", timeout=BRIEF_SECONDS)
+
+    def _wait_for_departure(self, seen: Arrivals) -> None:
+        """Wait until the round may have ended."""
+        if carrier := self._keys.carrier(seen):
+            key = carrier if self._tends_baton else self._keys.baton_of(seen.round)
         else:
-            self._backoff.reset()
+            key = self._any_other(seen.remaining)
+            if self._tends_baton:
+                self._hand_baton([key])
+        # etcd would serve a watch that starts in the past only at its next 100 ms tick
+        watch = self._watch((key, None), 0)
+        if watch.revision == seen.revision or self._kv.count(key, timeout=self._seconds()):
+            self._wait(seen, [watch])
+        self._watches.remove(watch)
 
-    def _start_over(self) -> None:
-        """Forget the watches and the list, which a restore can change without a new revision."""
-        self._watches.remove(self._list_watch, self._own_watch)
-        self._list_watch = self._own_watch = None
-        self._round = Round()
-
-    def _seconds(self) -> float | None:
-        """Return the timeout of a request. None, before the first wait, is the client's."""
-        if not self._has_waited:
-            return None
-        left = max(self._deadline - monotonic(), LAST_CALL_SECONDS)
-        return min(left, self._core.caller.timeout_seconds)
-
-    def _look(self, *writes: Op, with_keys: bool) -> Arrivals:
-        """Read the barrier. The watch on the list starts first, so that it needs no history."""
-        if self._list_watch is None:
-            self._list_watch = self._watches.add(self._keys.list_key, timeout=self._seconds())
-        look = self._keys.look(self.own_key, self._round, *writes, with_keys=with_keys)
-        response = self._kv.commit(look, retry="at_least_once", timeout=self._seconds())
-        seen = arrivals_of(response, self._round)
-        self._round, self._arrived, self._expected = seen.round, seen.count, seen.count
-        return seen
-
-    def _watch(self, seen: Arrivals, span: Span, without: WatchFilter) -> Watch:
-        return self._watches.add(
-            *span, after=seen.revision, filters=[without], timeout=self._seconds()
-        )
-
-    def _wait_for_departure(self, seen: Arrivals, remaining: list[bytes]) -> None:
-        """Wait until the current round may have ended."""
-        revision, watched = self._watched
-        watched = watched if revision == self._round.mod_revision else 0
-        self._watched = self._round.mod_revision, watched + 1
-        key = self._keys.next_to_watch(remaining, watched, self._random)
-        self._wait(seen, [] if key is None else [(key, None)])
-
-    def _wait(
-        self,
-        seen: Arrivals,
-        watched: Iterable[Span] = (),
-        without: WatchFilter = WatchFilter.NOPUT,
-        changes: int = 1,
-    ) -> None:
-        """Wait for changes in some spans, a new list, the loss of the own key or the deadline.
-
-        Without a span, return when it is time to poll.
-        """
-        self._has_waited = True
-        opened: list[Watch] = []
-        try:
-            for span in watched:
-                opened += [self._watch(seen, span, without)]
-            poll_at = math.inf if opened else monotonic() + self._keys.poll_seconds(self._random)
-            while changes > 0:
-                batch = self._next_batch(min(poll_at, self._deadline))
-                self._has_polled = batch is None
-                if batch is None:
-                    return
-                for event in batch.events:
-                    if event.key != self._keys.list_key:
-                        changes -= changes if event.key == self.own_key else 1
-                    elif event.kv.mod_revision > seen.revision:
-                        is_put = event.type is EventType.PUT
-                        self._round = Round.of(event.kv if is_put else None)
-                        return
-        finally:
-            self._watches.remove(*opened)
-
-    def _next_batch(self, until: float) -> WatchBatch | None:
-        """Wait for events. Return None if it is time to read the barrier instead."""
-        try:
-            batch = self._watches.next_batch(until - monotonic())
-        except EtcdError:  # perhaps long ago. If the cause lasts, the next read raises it.
-            self._start_over()
-            sleep(FIRST_BACKOFF_SECONDS)
-            return None
-        if batch is not None and batch.is_progress:  # a resumption may hide a restore
-            self._round = Round()
-            return None
-        return batch
+    def _wait(self, seen: Arrivals, opened: list[Watch], changes: int = 1) -> None:
+        """Wait for changes, a new list, the loss of the own key or the deadline. End ``opened``."""
+        self._is_waiting = True
+        while changes > 0 and (batch := self._next_events()):
+            for event in batch:
+                if event.kv.mod_revision <= seen.revision:
+                    continue  # a watch that starts now may be on a member that is behind
+                if event.key == self._keys.list_key:
+                    self._round = Round.of(event.kv if event.type is EventType.PUT else None)
+                changes -= changes if event.key in (self.own_key, self._keys.list_key) else 1
+        self._watches.remove(*opened)
 
 
 __generated__ = True  # for runtime/reentrancy.py

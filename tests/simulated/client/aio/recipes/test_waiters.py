@@ -1,4 +1,4 @@
-"""What the waiters of semaphores and double barriers cost, and that no fault strands them."""
+"""What the waiters of semaphores and barriers cost, and that no fault strands them."""
 
 import asyncio
 import json
@@ -7,8 +7,12 @@ from contextlib import AsyncExitStack, asynccontextmanager
 import pytest
 
 from etcd_pinwheel import AsyncClient, ClaimLost, WaitTimedOut
-from etcd_pinwheel.client.recipes.barrier_rounds import MAX_SMALL_COUNT, MIN_POLL_SECONDS
+from etcd_pinwheel.client.aio.recipes.barrier_waiter import MAX_BACKOFF_SECONDS
+from etcd_pinwheel.client.interceptors import Code
+from etcd_pinwheel.client.recipes.barrier_rounds import BACKUPS, MAX_COUNT_WITHOUT_BATON
 from etcd_pinwheel.client.recipes.lock_queue import MAX_WATCHES
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
+from tests.support.client.interceptors import interceptor
 from tests.support.effort import scaled
 from tests.support.faults.simulated import PROMPT, RECONNECT, outage, raises_after, simulated
 
@@ -17,7 +21,7 @@ pytestmark = simulated(size=1)
 TTL = 600
 STEP = 0.15
 """Longer than a watch takes to catch up, so that no two departures share one wakeup."""
-LARGE = MAX_SMALL_COUNT + 1
+LARGE = MAX_COUNT_WITHOUT_BATON + 1
 CROWD = scaled(36, 200)
 ORDERS = {
     "oldest first": lambda _, items: items[0],
@@ -209,17 +213,26 @@ async def test_a_burst_of_participants_causes_few_writes(cluster, etcd):
     assert cluster[0]._serving.applier.index - before <= 2 * (3 * CROWD + 10)
 
 
-@pytest.mark.parametrize(("hung", "seconds"), [(1, STEP), (3, 2 * MIN_POLL_SECONDS + STEP)])
-async def test_a_round_starts_although_the_last_arrivals_hang(etcd, hung, seconds):
-    _, entering = await arrive(etcd, 1 + hung)
+@pytest.mark.parametrize("hung", [1, BACKUPS])
+async def test_a_round_starts_although_the_last_arrivals_hang(etcd, hung):
+    tasks = [(await arrive(etcd, 3 + hung))[1] for _ in range(3)]
     for _ in range(hung):
         await plant(etcd, ARRIVED)
-    assert await done([entering], seconds) == [True]
+    assert all(await done(tasks))
+
+
+async def test_a_round_starts_when_arrivals_that_all_crashed_are_replaced(etcd):
+    count = BACKUPS + 2
+    tasks = [(await arrive(etcd, count))[1]]
+    for lease in [await plant(etcd, ARRIVED) for _ in range(count - 1)]:
+        await etcd.leases.revoke(lease)
+    tasks += [(await arrive(etcd, count))[1] for _ in range(count - 1)]
+    assert all(await done(tasks))
 
 
 async def test_a_wait_does_not_time_out_if_enough_have_arrived(etcd):
-    _, entering = await arrive(etcd, 3, timeout=PROMPT)
-    for _ in range(2):
+    _, entering = await arrive(etcd, BACKUPS + 2, timeout=PROMPT)
+    for _ in range(BACKUPS + 1):
         await plant(etcd, ARRIVED)
     assert await done([entering]) == [True]
 
@@ -234,7 +247,78 @@ async def test_a_round_ends_although_the_others_crash(cluster, etcd, count, surv
     for lease in reversed(crashed):
         assert not any(await done(leaving))
         await etcd.leases.revoke(lease)
-    assert all(await done(leaving, STEP + (2 * MIN_POLL_SECONDS if count == LARGE else 0)))
+    assert all(await done(leaving))
+
+
+async def fill(etcd, count):
+    """Return the barrier of each participant of a round, by its key."""
+    arrivals = [await arrive(etcd, count) for _ in range(count)]
+    assert all(await done([task for _, task in arrivals]))
+    found = await etcd.range(ARRIVED, prefix=True, sort_by="create_revision", order="ascend")
+    return {kv.key: barrier for kv, (barrier, _) in zip(found, arrivals, strict=True)}
+
+
+async def carrier(etcd):
+    (baton,) = await etcd.range("b.barrier/baton/", prefix=True)
+    return ARRIVED.encode() + b"%x" % baton.lease
+
+
+async def test_waiters_do_not_poll(connect):
+    calls = []
+    etcd = connect(interceptors=[interceptor(before=calls.append)])
+    *early, last = (await fill(etcd, LARGE)).values()
+    tasks = [await start(barrier.leave()) for barrier in early]
+    tasks.append(await start(etcd.double_barrier("other", LARGE, ttl=TTL).enter()))
+    await asyncio.sleep(STEP)
+    calls.clear()
+    assert not any(await done(tasks, 20))
+    assert not [call for call in calls if "KV/" in repr(call)]
+    tasks.pop().cancel()
+    await last.leave()
+    assert all(await done(tasks))
+
+
+@pytest.mark.parametrize("exit_by", ["leaving", "raising"])
+async def test_a_round_ends_at_once_although_each_carrier_goes_first(cluster, etcd, exit_by):
+    inside, leaving = await fill(etcd, LARGE), []
+    while inside:
+        assert not any(await done(leaving))
+        barrier = inside.pop(await carrier(etcd))
+        if exit_by == "raising" and len(inside) < 6 and len(leaving) > LARGE / 2:
+            await barrier.__aexit__(RuntimeError, RuntimeError(), None)
+        else:
+            leaving.append(await start(barrier.leave()))
+    assert all(await done(leaving))
+    assert [kv.key for kv in await etcd.range("b.barrier/", prefix=True)] == [b"b.barrier/entered"]
+
+
+async def test_deleting_the_key_of_a_hung_carrier_ends_the_round(etcd):
+    inside = await fill(etcd, LARGE)
+    del inside[hung := await carrier(etcd)]
+    leaving = [await start(barrier.leave()) for barrier in inside.values()]
+    assert not any(await done(leaving))
+    await etcd.delete(hung)
+    assert all(await done(leaving))
+
+
+async def test_a_new_list_does_not_end_the_round(etcd):
+    first, second = (await fill(etcd, 2)).values()
+    leaving = await start(first.leave())
+    await etcd.put("b.barrier/entered", (await etcd.get("b.barrier/entered")).value)
+    assert await done([leaving]) == [False]
+    await second.leave()
+    assert await done([leaving]) == [True]
+
+
+async def test_a_listed_waiter_whose_lease_has_ended_does_not_enter(cluster, etcd, direct):
+    _, entering = await arrive(etcd, 2)
+    (own,) = await direct.range(ARRIVED, prefix=True)
+    with outage(cluster):
+        await direct.double_barrier("b", 2, ttl=TTL).enter()
+        await direct.leases.revoke(own.lease)
+        await cluster.compact()
+    with pytest.raises(ClaimLost):
+        await done([entering], RECONNECT)
 
 
 @pytest.mark.parametrize("position", range(3))
@@ -278,6 +362,72 @@ async def test_leaving_times_out(etcd):
     await entering
     with raises_after(3, WaitTimedOut, match="other participants"):
         await barrier.leave()
+
+
+# Barriers
+
+
+async def test_a_barrier_that_closes_again_releases_its_waiters(cluster, etcd, direct):
+    gate = direct.barrier("gate")
+    await gate.hold()
+    for is_compacted in (False, True):
+        waiter = await start(etcd.barrier("gate").wait())
+        with outage(cluster):
+            await gate.release()
+            await gate.hold()
+            await direct.put("later", "write")
+            if is_compacted:
+                await cluster.compact()
+        assert await done([waiter], RECONNECT) == [True]
+
+
+@pytest.mark.parametrize("bump", [0, 1000])
+@pytest.mark.parametrize("was_held", [False, True])
+async def test_a_barrier_follows_a_restore(cluster, etcd, direct, bump, was_held):
+    gate = direct.barrier("gate")
+    if was_held:
+        await gate.hold()
+    snapshot = await cluster.snapshot()
+    await gate.hold()
+    waiter = await start(etcd.barrier("gate").wait())
+    await cluster.restore(snapshot, bump_revision=bump)
+    assert await done([waiter], 10) == [not was_held]
+    await gate.release()
+    assert await done([waiter]) == [True]
+
+
+@pytest.mark.parametrize("seconds", [0.1, 30])
+async def test_a_barrier_times_out_on_time_during_an_outage(cluster, etcd, seconds):
+    await etcd.barrier("gate").hold()
+    with raises_after(seconds, WaitTimedOut, match="still closed"):
+        waiter = await start(etcd.barrier("gate").wait(timeout=seconds))
+        with outage(cluster):
+            await waiter
+
+
+@pytest.mark.parametrize(
+    "error", [RuntimeError("circuit open"), AttemptFailed(Code.PERMISSION_DENIED, "denied")]
+)
+async def test_barrier_waits_outlast_rejected_reads(cluster, connect, direct, error):
+    def reject(_):
+        if is_rejecting:
+            raise error
+
+    is_rejecting, etcd = False, connect(interceptors=[interceptor(before=reject)])
+    await direct.barrier("gate").hold()
+    other = await plant(direct, ARRIVED)
+    inside, entering = await arrive(etcd, 2)
+    await entering
+    waits = etcd.barrier("gate").wait(), etcd.double_barrier("c", 2, ttl=TTL).enter()
+    tasks = [await start(wait) for wait in (*waits, inside.leave())]
+    with outage(cluster):
+        is_rejecting = True
+    assert not any(await done(tasks, 10))
+    is_rejecting = False
+    await direct.barrier("gate").release()
+    await direct.leases.revoke(other)
+    await plant(direct, "c.barrier/arrived/")
+    assert all(await done(tasks, 2 * MAX_BACKOFF_SECONDS))
 
 
 # Lost history
