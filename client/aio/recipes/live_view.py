@@ -50,14 +50,10 @@ class AsyncLiveView(Mapping[TextKey, V]):
         core: AsyncRecipeCore,
         prefix: bytes,
         contents: Contents[V],
-        *,
-        only_key: bool = False,
     ) -> None:
-        """With ``only_key``, treat ``prefix`` as a single key."""
         self._core = core
         self._kv = kv_of(core)
         self._prefix = prefix
-        self._is_prefix = not only_key
         self._contents = contents
         self._watch_loop = AsyncWatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._on_error)
         self._condition = self._watch_loop.condition
@@ -174,7 +170,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         """
         load, known_revision = self._loads, self.revision
         latest = await self._kv.range(
-            self._prefix, prefix=self._is_prefix, limit=1, keys_only=True, timeout=seconds
+            self._prefix, prefix=True, limit=1, keys_only=True, timeout=seconds
         )
         if latest.revision < known_revision:  # the read is linearizable, so this is a restore
             await self._discard_load(load)
@@ -232,7 +228,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         """Split the prefix for :meth:`_scan`, to bound the memory that etcd needs at a time."""
         with self._condition:
             keys = list(self._contents.revisions)
-        return slices(*to_range(self._prefix, None, self._is_prefix, False), keys)
+        return slices(*to_range(self._prefix, None, True, False), keys)
 
     async def _scan(
         self, start: bytes, end: bytes, after: int, revision: int, seconds: float | None = None
@@ -401,7 +397,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         """Load all keys. ``seconds`` is the timeout per page, by default the client's."""
         found: list[KeyValue] = []
         revision = 0
-        async for page in self._kv.pages(self._prefix, prefix=self._is_prefix, timeout=seconds):
+        async for page in self._kv.pages(self._prefix, prefix=True, timeout=seconds):
             found += page.kvs
             revision = revision or page.revision
         self._newest_loaded = max(found, key=attrgetter("mod_revision"), default=None)
@@ -414,9 +410,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         return changes
 
     async def _apply_watch(self) -> None:
-        async with watch_after(
-            self._core, self.revision, self._prefix, prefix=self._is_prefix
-        ) as watch:
+        async with watch_after(self._core, self.revision, self._prefix, prefix=True) as watch:
             self._watch = watch
             self._watch_loop.backoff.reset()
             try:
@@ -476,7 +470,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         return count == len(known)
 
     async def _count(self, revision: int) -> int:
-        return await self._kv.count(self._prefix, prefix=self._is_prefix, revision=revision)
+        return await self._kv.count(self._prefix, prefix=True, revision=revision)
 
     def _update(self, change: Callable[[float], Any]) -> None:
         """Update the contents and notify waiters."""
