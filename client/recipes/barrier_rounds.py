@@ -14,9 +14,11 @@ waiter watches the list and as little else as it can:
   one participant at a time, at random. That takes about ln(count) events.
 * A large round has a baton, ``baton/<revision of the list in hex>``, which is attached to the lease
   of a participant that has not left. This carrier attaches it to another's lease before it leaves,
-  so a waiter that watches for the baton's deletion gets one event. A carrier that crashes or does
-  not know of batons takes it along, which wakes the waiters. The baton only saves events: reading
-  the arrivals decides whether a round has ended.
+  so a waiter that watches for the baton's deletion gets one event. A carrier that crashes takes it
+  along, which wakes the waiters. The baton only saves events: reading the arrivals decides whether
+  a round has ended.
+* etcd lets a user renew or revoke a lease only if it may write all of the lease's keys. So only a
+  participant whose key has the value ``baton``, which proves that permission, can be a carrier.
 * A waiter that is more than a round away watches its nearest predecessors, as in a semaphore.
 """
 
@@ -27,7 +29,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from ..keys import bytes_of, prefix_end, text_of
-from ..operations.compare import create_revision, mod_revision
+from ..operations.compare import mod_revision, value
 from ..operations.txn import Txn, get, put
 from ..results import KeyValue, RangeResult, TxnResult
 from ..stored_json import load_json
@@ -36,6 +38,8 @@ BACKUPS: Final = 3
 """A waiter watches new arrivals if at most this many are missing."""
 MAX_COUNT_WITHOUT_BATON: Final = 32
 """Up to this count, watching the participants themselves takes about 3 events on average."""
+ACCEPTS_BATON: Final = b"baton"
+"""The value of a participant that can carry the baton. The others have an empty value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +91,11 @@ class BarrierKeys:
     count: int
 
     @property
+    def has_baton(self) -> bool:
+        """Whether rounds of this size use a baton."""
+        return self.count > MAX_COUNT_WITHOUT_BATON
+
+    @property
     def list_key(self) -> bytes:
         return self.prefix + b"entered"
 
@@ -99,17 +108,25 @@ class BarrierKeys:
     def key_of(self, lease_id: int) -> bytes:
         return self.arrivals[0] + b"%x" % lease_id
 
-    def baton_of(self, of: Round) -> bytes:
-        return self.prefix + b"baton/%x" % of.mod_revision
+    @property
+    def batons(self) -> bytes:
+        return self.prefix + b"baton/"
 
-    def arrive(self, lease_id: int) -> Txn:
+    def baton_of(self, of: Round) -> bytes:
+        return self.batons + b"%x" % of.mod_revision
+
+    def arrive(self, lease_id: int, *, accepts_baton: bool) -> Txn:
         """Write an arrival and count them all, which loads no key. :meth:`parse` has the result."""
-        arrival = put(self.key_of(lease_id), lease=lease_id)
-        return Txn().then(arrival, get(*self.arrivals, count_only=True), get(self.list_key))
+        arrival = put(
+            self.key_of(lease_id), ACCEPTS_BATON if accepts_baton else b"", lease=lease_id
+        )
+        txn = Txn().then(arrival, get(*self.arrivals, count_only=True), get(self.list_key))
+        # This branch never runs, but etcd checks the permissions for both
+        return txn.otherwise(put(self.batons)) if accepts_baton else txn
 
     def look(self, entered: Round | None) -> Txn:
         """Read the state of a round, by default the current one. :meth:`parse` has the result."""
-        ops = [get(*self.arrivals, keys_only=True), get(self.prefix + b"baton/", prefix=True)]
+        ops = [get(*self.arrivals, keys_only=True), get(self.batons, prefix=True)]
         return Txn().then(*ops, *[get(self.list_key)] if entered is None else [])
 
     def parse(self, response: TxnResult, entered: Round | None = None) -> Arrivals:
@@ -135,7 +152,9 @@ class BarrierKeys:
     def hand_baton(self, of: Round, carrier: bytes) -> Txn:
         """Attach the baton to a participant's lease. Raises ValueError if its key names none."""
         lease_id = int(carrier.removeprefix(self.arrivals[0]), 16)
-        return Txn().when(create_revision(carrier) > 0).then(put(self.baton_of(of), lease=lease_id))
+        return (
+            Txn().when(value(carrier) == ACCEPTS_BATON).then(put(self.baton_of(of), lease=lease_id))
+        )
 
 
 def round_after(response: TxnResult, members: list[bytes]) -> Round:

@@ -11,7 +11,14 @@ from typing import Final
 from ....base import environment
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
-from ...errors import ClaimLost, ClientClosed, Compacted, HistoryLost, WaitTimedOut
+from ...errors import (
+    ClaimLost,
+    ClientClosed,
+    Compacted,
+    HistoryLost,
+    PermissionDenied,
+    WaitTimedOut,
+)
 from ...keys import text_of
 from ...recipes.barrier_rounds import BACKUPS, Arrivals, BarrierKeys, Round, round_after
 from ...recipes.lock_queue import MAX_WATCHES, Span, spans
@@ -149,7 +156,16 @@ class AsyncRoundWaiter(AsyncWaiter):
         """Write this participant's key."""
         self.own_key, self._deadline = self._keys.key_of(lease_id), deadline
         await self._watch_list()
-        response = await self._kv.commit(self._keys.arrive(lease_id), retry="at_least_once")
+        try:
+            await self._write_key(lease_id, accepts_baton=self._keys.has_baton)
+        except PermissionDenied:
+            if not self._keys.has_baton:
+                raise
+            await self._write_key(lease_id, accepts_baton=False)
+
+    async def _write_key(self, lease_id: int, *, accepts_baton: bool) -> None:
+        arrival = self._keys.arrive(lease_id, accepts_baton=accepts_baton)
+        response = await self._kv.commit(arrival, retry="at_least_once")
         self._arrival = self._keys.parse(response)
 
     async def await_listing(self) -> None:

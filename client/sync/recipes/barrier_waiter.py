@@ -12,7 +12,14 @@ from typing import Final
 from ....base import environment
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
-from ...errors import ClaimLost, ClientClosed, Compacted, HistoryLost, WaitTimedOut
+from ...errors import (
+    ClaimLost,
+    ClientClosed,
+    Compacted,
+    HistoryLost,
+    PermissionDenied,
+    WaitTimedOut,
+)
 from ...keys import text_of
 from ...recipes.barrier_rounds import BACKUPS, Arrivals, BarrierKeys, Round, round_after
 from ...recipes.lock_queue import MAX_WATCHES, Span, spans
@@ -144,7 +151,16 @@ class RoundWaiter(Waiter):
         """Write this participant's key."""
         self.own_key, self._deadline = self._keys.key_of(lease_id), deadline
         self._watch_list()
-        response = self._kv.commit(self._keys.arrive(lease_id), retry="at_least_once")
+        try:
+            self._write_key(lease_id, accepts_baton=self._keys.has_baton)
+        except PermissionDenied:
+            if not self._keys.has_baton:
+                raise
+            self._write_key(lease_id, accepts_baton=False)
+
+    def _write_key(self, lease_id: int, *, accepts_baton: bool) -> None:
+        arrival = self._keys.arrive(lease_id, accepts_baton=accepts_baton)
+        response = self._kv.commit(arrival, retry="at_least_once")
         self._arrival = self._keys.parse(response)
 
     def await_listing(self) -> None:

@@ -15,6 +15,7 @@ from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from tests.support.client.interceptors import interceptor
 from tests.support.effort import scaled
 from tests.support.faults.simulated import PROMPT, RECONNECT, outage, raises_after, simulated
+from tests.support.secured.simulated import ALICE, ROOT, enable_auth
 
 pytestmark = simulated(size=1)
 
@@ -299,6 +300,20 @@ async def test_deleting_the_key_of_a_hung_carrier_ends_the_round(etcd):
     assert not any(await done(leaving))
     await etcd.delete(hung)
     assert all(await done(leaving))
+
+
+async def test_a_participant_that_may_not_write_the_baton_never_gets_it(cluster, connect):
+    await enable_auth(cluster)
+    root, alice = connect(**ROOT), connect(**ALICE)
+    await root.auth.grant_permission("alice", "b.barrier/", prefix=True, write=False)
+    await root.auth.grant_permission("alice", ARRIVED, prefix=True)
+    await root.auth.grant_permission("alice", "b.barrier/entered")
+    await alice.get("a")
+    arrivals = [await arrive(alice, LARGE) for _ in range(LARGE - 1)]
+    await asyncio.sleep(1)
+    arrivals.append(await arrive(root, LARGE))
+    assert all(await done([task for _, task in arrivals], 1))
+    await leave_together(cluster, [barrier for barrier, _ in arrivals], "oldest first")
 
 
 async def test_a_new_list_does_not_end_the_round(etcd):
