@@ -116,7 +116,7 @@ class BarrierKeys:
         return self.batons + b"%x" % of.mod_revision
 
     def arrive(self, lease_id: int, *, accepts_baton: bool) -> Txn:
-        """Write an arrival and count them all, which loads no key. :meth:`parse` has the result."""
+        """Write an arrival and count them all, which loads no key."""
         arrival = put(
             self.key_of(lease_id), ACCEPTS_BATON if accepts_baton else b"", lease=lease_id
         )
@@ -124,19 +124,19 @@ class BarrierKeys:
         # This branch never runs, but etcd checks the permissions for both
         return txn.otherwise(put(self.batons)) if accepts_baton else txn
 
-    def look(self, entered: Round | None) -> Txn:
-        """Read the state of a round, by default the current one. :meth:`parse` has the result."""
-        ops = [get(*self.arrivals, keys_only=True), get(self.batons, prefix=True)]
-        return Txn().then(*ops, *[get(self.list_key)] if entered is None else [])
+    def parse_arrival(self, response: TxnResult) -> Arrivals:
+        """Parse the result of :meth:`arrive`."""
+        arrivals, listed = (each for each in response.responses if isinstance(each, RangeResult))
+        current = Round.of(next(iter(listed), None))
+        return Arrivals(response.revision, current, arrivals.count, [], None)
 
-    def parse(self, response: TxnResult, entered: Round | None = None) -> Arrivals:
-        """Parse the result of :meth:`arrive` or :meth:`look`."""
-        arrivals, *rest = (each for each in response.responses if isinstance(each, RangeResult))
-        others = {kv.key: kv for found in rest for kv in found}
-        current = entered or Round.of(others.get(self.list_key))
-        keys = [kv.key for kv in sorted(arrivals, key=lambda kv: kv.create_revision)]
-        baton = others.get(self.baton_of(current))
-        return Arrivals(response.revision, current, arrivals.count, keys, baton)
+    def parse(self, found: RangeResult, entered: Round | None) -> Arrivals:
+        """Parse a read of the whole prefix for a round, by default the current one."""
+        by_key = {kv.key: kv for kv in sorted(found, key=lambda kv: kv.create_revision)}
+        current, start = entered or Round.of(by_key.get(self.list_key)), self.arrivals[0]
+        keys = [key for key in by_key if key.startswith(start)]
+        baton = by_key.get(self.baton_of(current))
+        return Arrivals(found.revision, current, len(keys), keys, baton)
 
     def replace(self, earlier: Round, members: list[bytes]) -> Txn:
         """Write a list, or else read the one that has replaced ``earlier``."""

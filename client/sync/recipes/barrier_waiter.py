@@ -161,7 +161,7 @@ class RoundWaiter(Waiter):
     def _write_key(self, lease_id: int, *, accepts_baton: bool) -> None:
         arrival = self._keys.arrive(lease_id, accepts_baton=accepts_baton)
         response = self._kv.commit(arrival, retry="at_least_once")
-        self._arrival = self._keys.parse(response)
+        self._arrival = self._keys.parse_arrival(response)
 
     def await_listing(self) -> None:
         """Start the next round if that is possible, or else wait until it may be.
@@ -281,8 +281,9 @@ class RoundWaiter(Waiter):
     def _look(self, entered: Round | None = None, seconds: float | None = None) -> Arrivals:
         """Read the barrier. This also runs at the deadline, to report how many have arrived."""
         timeout = seconds or self._seconds(BRIEF_SECONDS)
-        response = self._kv.commit(self._keys.look(entered), timeout=timeout)
-        return self._keys.parse(response, entered)
+        # Not a transaction: etcd before 3.5.5 crashes when a read-only transaction is canceled.
+        found = self._kv.range(self._keys.prefix, prefix=True, timeout=timeout)
+        return self._keys.parse(found, entered)
 
     def _any_other(self, participants: list[bytes]) -> bytes:
         """Choose at random, so that no order of departures wakes a waiter for each of them."""

@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
-from etcd_pinwheel import AsyncClient, ClaimLost, WaitTimedOut
+from etcd_pinwheel import AsyncClient, ClaimLost, ClientClosed, WaitTimedOut
 from etcd_pinwheel.client.aio.recipes.barrier_waiter import MAX_BACKOFF_SECONDS
 from etcd_pinwheel.client.interceptors import Code
 from etcd_pinwheel.client.recipes.barrier_rounds import BACKUPS, MAX_COUNT_WITHOUT_BATON
@@ -279,6 +279,14 @@ async def test_waiters_do_not_poll(connect):
     assert all(await done(tasks))
 
 
+async def test_a_double_barrier_sends_no_read_only_transaction(cluster, etcd):
+    """Canceling one crashes etcd 3.5.0 to 3.5.4."""
+    inside = await fill(etcd, 3)
+    before = cluster.received().rpcs["Txn"]
+    await leave_together(cluster, list(inside.values()), "random")
+    assert cluster.received().rpcs["Txn"] == before
+
+
 @pytest.mark.parametrize("exit_by", ["leaving", "raising"])
 async def test_a_round_ends_at_once_although_each_carrier_goes_first(cluster, etcd, exit_by):
     inside, leaving = await fill(etcd, LARGE), []
@@ -443,6 +451,20 @@ async def test_barrier_waits_outlast_rejected_reads(cluster, connect, direct, er
     await direct.leases.revoke(other)
     await plant(direct, "c.barrier/arrived/")
     assert all(await done(tasks, 2 * MAX_BACKOFF_SECONDS))
+
+
+async def test_closing_the_client_ends_barrier_waits(connect, direct):
+    etcd = connect()
+    await direct.barrier("gate").hold()
+    await plant(direct, ARRIVED)
+    inside, entering = await arrive(etcd, 2)
+    await entering
+    waits = etcd.barrier("gate").wait(), etcd.double_barrier("c", 2, ttl=TTL).enter()
+    tasks = [await start(wait) for wait in (*waits, inside.leave())]
+    await etcd.close()
+    for task in tasks:
+        with pytest.raises(ClientClosed):
+            await done([task])
 
 
 # Lost history
