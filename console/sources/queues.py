@@ -29,7 +29,7 @@ MAX_OWNER_LENGTH: Final = 80
 _CLAIM_KEY: Final = re.compile(rb"(.+?/)(%s)?([1-9a-f][0-9a-f]{0,15})" % SHARED, re.DOTALL)
 _OTHER_RECIPES: Final = re.compile(
     rb"(services|settings|/microservices|/skydns|traefik|/registry)/"
-    rb"|.*(\.party|\.barrier/arrived|\.queue/[^/]*|/[\d.]+:\d+|/\[[\da-f:]+\]:\d+)/[^/]*$",
+    rb"|.*(\.party|\.barrier/[^/]*|\.queue/[^/]*|/[\d.]+:\d+|/\[[\da-f:]+\]:\d+)/[^/]*$",
     re.DOTALL,
 )
 """Keys that are named after their leases, but do not belong to locks."""

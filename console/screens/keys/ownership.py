@@ -45,7 +45,9 @@ _JOB_ID: Final = rb"[0-9a-f]{4}-[0-9a-f]{16}-[0-9a-f]{8}"
 _BY_NAME: Final[dict[Kind, re.Pattern[bytes]]] = {
     "job-claim": re.compile(rb"\.queue/claims/%s\Z" % _JOB_ID),
     "job": re.compile(rb"\.queue/(?:(?:jobs/|notes/|withdrawn/|later/\d+-)%s\Z|dedup/)" % _JOB_ID),
-    "group": re.compile(rb"\.(?:party|barrier/arrived)/[0-9a-f]{1,16}\Z|\.barrier/entered\Z"),
+    "group": re.compile(
+        rb"\.(?:party|barrier/(?:arrived|baton))/[0-9a-f]{1,16}\Z|\.barrier/entered\Z"
+    ),
     "once": re.compile(rb"\.once/done/."),
     "marker": re.compile(re.escape(EXACTLY_ONCE_PREFIX.encode())),
     "mirror": re.compile(re.escape(MIRRORS)),

@@ -42,6 +42,7 @@ def kind_of(key, value="", lease=0):
         (f"mail.queue/claims/{JOB}", "worker", LEASE, "job-claim"),
         (f"crew.party/{LEASE:x}", "host", LEASE, "group"),
         (f"start.barrier/arrived/{LEASE:x}", "", LEASE, "group"),
+        ("start.barrier/baton/1f", "", LEASE, "group"),
         ("start.barrier/entered", "[]", 0, "group"),
         ("report.once/done/2026-12-22", "host", LEASE, "once"),
         ("__etcd_pinwheel/once/0badcafe/1", "id", LEASE, "marker"),

@@ -74,6 +74,7 @@ def test_a_claim_without_a_value_is_named_by_its_lease():
         b"settings/web/default/instances/694d",
         b"team.party/694d",
         b"x.barrier/arrived/694d",
+        b"x.barrier/baton/694d",
         b"x.queue/claims/694d",
     ],
 )
