@@ -10,6 +10,7 @@ import grpc
 
 from ....base import environment
 from ...recipes.discovery.channel import (
+    FAILED,
     MAX_POLL_SECONDS,
     MIN_POLL_SECONDS,
     RESOLVE_SECONDS,
@@ -211,6 +212,12 @@ _STATES: Final = {state.value[0]: state for state in grpc.ChannelConnectivity}
 
 
 def _state(channel: grpc.Channel, try_to_connect: bool) -> grpc.ChannelConnectivity:
-    """Return a channel's state. Unlike grpc.aio, grpc exposes it publicly only to subscribers."""
-    inner: Any = channel
-    return _STATES[inner._channel.check_connectivity_state(try_to_connect)]
+    """Return a channel's state. Unlike grpc.aio, grpc exposes it publicly only to subscribers.
+
+    A channel that hides its state counts as failed, so calls use the combined channel.
+    """
+    inner: object = channel
+    while isinstance(inner, grpc.Channel):  # instrumentation wraps the channels that grpc creates
+        inner = getattr(inner, "_channel", None)
+    check = getattr(inner, "check_connectivity_state", None)
+    return FAILED if check is None else _STATES.get(check(try_to_connect), FAILED)

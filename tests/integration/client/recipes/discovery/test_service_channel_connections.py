@@ -8,6 +8,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack, closing, suppress
 from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import grpc
 import psutil
@@ -16,6 +17,7 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from h2.config import H2Configuration
 from h2.connection import H2Connection
 from h2.events import RequestReceived
+from opentelemetry.instrumentation.grpc import GrpcAioInstrumentorClient, GrpcInstrumentorClient
 
 from etcd_pinwheel import AsyncServiceChannel, InvalidArgument, NoInstances, ServiceChannel
 from etcd_pinwheel.client.recipes.discovery.channel import FAILED, PresentChannels
@@ -361,3 +363,32 @@ async def test_a_waiting_call_can_be_canceled(arity, instances, has_started, dea
             assert call.cancel()
         assert (call.cancelled(), done) == (True, [call])
         assert await call.code() is grpc.StatusCode.CANCELLED
+
+
+@pytest.fixture
+def instrumented():
+    """Let OpenTelemetry wrap every channel that grpcio creates."""
+    with ExitStack() as stack:
+        for instrumentor in (GrpcInstrumentorClient(), GrpcAioInstrumentorClient()):
+            instrumentor.instrument()
+            stack.callback(instrumentor.uninstrument)
+        yield
+
+
+@both_apis
+@pytest.mark.usefixtures("instrumented")
+async def test_an_instrumented_channel_keeps_its_connections(is_async, serve, dead_port):
+    ports = [dead_port(), *serve([0])]
+    async with Caller(is_async, ports) as caller:
+        peer = await caller.call()
+        await caller.change_to([*ports, dead_port()])
+        assert await caller.call() == peer
+
+
+@pytest.mark.parametrize("spec", [None, grpc.Channel])
+async def test_a_channel_that_hides_its_state_takes_calls(spec, dead_port, monkeypatch):
+    channel = MagicMock(spec)
+    channel.unary_unary.return_value = lambda *_, **__: b"mocked"
+    monkeypatch.setattr(grpc, "insecure_channel", lambda *_: channel)
+    async with Caller(False, [dead_port(), dead_port()]) as caller:
+        assert await caller.call() == b"mocked"
