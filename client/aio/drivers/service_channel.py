@@ -15,7 +15,6 @@ import grpc.aio
 from ....base import environment
 from ...errors import InvalidArgument, NoInstances
 from ...recipes.discovery.channel import (
-    METADATA,
     READY,
     REQUEST,
     RESOLVE_SECONDS,
@@ -127,11 +126,7 @@ class AsyncServiceChannel(grpc.aio.Channel):
         """Return a gRPC method whose calls can move between the underlying channels."""
 
         def call(*args: Any, **kwargs: Any) -> _MovableCall:
-            arguments = Arguments(args, kwargs)
-            if isinstance(metadata := arguments.get(METADATA), list | grpc.aio.Metadata):
-                # The caller may reuse it before a later attempt starts.
-                arguments = arguments.replace(METADATA, grpc.aio.Metadata(*metadata))
-            route = CallRoute(self._present, arguments, is_movable=True)
+            route = CallRoute(self._present, Arguments(args, kwargs), is_movable=True)
             try:
                 return kind(
                     _Attempts(kind.arity, route, method, self._wait_for_connection, self._loop)
@@ -209,6 +204,7 @@ class _MultiCallable(ServiceMethod[grpc.aio.Channel]):
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
         route = CallRoute(self._present, Arguments(args, kwargs), is_movable=False)
         try:
+            args, kwargs = route.arguments()
             call = self._method(route.use)(*args, **kwargs)
             call.add_done_callback(lambda _: route.end())
         except BaseException:
@@ -244,8 +240,11 @@ class _Attempts:
 
     def _serialize(self, request: Any) -> bytes | None:
         """Serialize the request only once, because the caller may then reuse the message."""
+        serialize: Callable[[Any], bytes] = self._method.get(SERIALIZER)
+        if request is not self._route.arguments().get(REQUEST):  # an interceptor has replaced it
+            return serialize(request)
         if self._serialized is None:
-            self._serialized = self._method.get(SERIALIZER)(request)
+            self._serialized = serialize(request)
         return self._serialized
 
     def _start(self) -> Any:

@@ -19,6 +19,7 @@ from urllib.parse import unquote
 from weakref import WeakKeyDictionary
 
 import grpc
+import grpc.aio
 
 from ....base import environment
 from ...arguments import is_text
@@ -391,6 +392,11 @@ class CallRoute(Generic[C]):
 
     def __init__(self, present: PresentChannels[C], arguments: Arguments, is_movable: bool) -> None:
         self._present = present
+        # A later attempt needs the same metadata, which may be an iterator or change meanwhile.
+        if isinstance(metadata := arguments.get(METADATA), grpc.aio.Metadata):
+            arguments = arguments.replace(METADATA, grpc.aio.Metadata(*metadata))
+        elif metadata is not None:
+            arguments = arguments.replace(METADATA, tuple(metadata))
         self._arguments = arguments
         timeout, waits = arguments.get(TIMEOUT), arguments.get(WAIT_FOR_READY)
         self._deadline = None if timeout is None else environment.monotonic() + timeout

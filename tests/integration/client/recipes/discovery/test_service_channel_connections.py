@@ -7,6 +7,7 @@ import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack, closing, suppress
+from functools import partial
 from types import SimpleNamespace
 from unittest.mock import MagicMock
 
@@ -263,7 +264,12 @@ async def test_a_call_moves_if_its_instance_stops_as_it_is_picked(
     is_async, form, waits, serve, dead_port, monkeypatch
 ):
     received = []
-    ports = [dead_port(), *serve([0], lambda request, _: received.append(request) or request)]
+
+    def record(request, context):
+        received.append((request, dict(context.invocation_metadata()).get("user")))
+        return request
+
+    ports = [dead_port(), *serve([0], record)]
     async with Caller(is_async, ports) as caller:
         await caller.call()
         present = caller.channel._present
@@ -276,12 +282,13 @@ async def test_a_call_moves_if_its_instance_stops_as_it_is_picked(
         create = caller.channel.unary_stream if form == "stream" else caller.channel.unary_unary
         method = create(METHOD, request_serializer=str.encode)
         start = method.future if form == "future" and not is_async else method
-        call = start("once", timeout=WAIT_SECONDS, wait_for_ready=waits)
+        metadata = iter([("user", "ann")])
+        call = start("once", timeout=WAIT_SECONDS, metadata=metadata, wait_for_ready=waits)
         if form == "stream":
             (response,) = [each async for each in call] if is_async else call
         else:
             response = await call if is_async else call.result() if form == "future" else call
-    assert (response, received) == (b"once", [b"", b"once"])
+    assert (response, received) == (b"once", [(b"", None), (b"once", "ann")])
 
 
 @both_apis
@@ -392,3 +399,14 @@ async def test_a_channel_that_hides_its_state_takes_calls(spec, dead_port, monke
     monkeypatch.setattr(grpc, "insecure_channel", lambda *_: channel)
     async with Caller(False, [dead_port(), dead_port()]) as caller:
         assert await caller.call() == b"mocked"
+
+
+async def test_an_interceptor_can_replace_the_request_of_a_waiting_call(serve, monkeypatch):
+    class Upper(grpc.aio.UnaryUnaryClientInterceptor):
+        async def intercept_unary_unary(self, continuation, details, request):
+            return await continuation(details, request.upper())
+
+    connect = partial(grpc.aio.insecure_channel, interceptors=[Upper()])
+    monkeypatch.setattr(grpc.aio, "insecure_channel", connect)
+    async with Caller(True, serve([0, 0], lambda request, _: request)) as caller:
+        assert await caller.channel.unary_unary(METHOD, str.encode)("ann") == b"ANN"
