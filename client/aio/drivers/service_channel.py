@@ -237,6 +237,10 @@ class _Attempts:
         self._error: Exception | None = None
         self._attempt: Any = None if route.is_fallback() else self._start()
         self._task = loop.create_task(self._run())
+        self._task.add_done_callback(lambda _: self._commit())  # even if it never starts
+
+    def __repr__(self) -> str:
+        return "<RPC waiting for a connection>" if self._attempt is None else repr(self._attempt)
 
     def _serialize(self, request: Any) -> bytes | None:
         """Serialize the request only once, because the caller may then reuse the message."""
@@ -261,13 +265,13 @@ class _Attempts:
                 if self._attempt is None:
                     await self._find_channel()
                     self._attempt = self._start()
-                if not (await self._was_not_sent() and self._route.move()):
+                was_not_sent = await self._was_not_sent()
+                # grpcio and wait_for() can swallow a cancellation, so check for it.
+                if not was_not_sent or self._committed.is_set() or not self._route.move():
                     return
                 self._attempt = None
         except Exception as error:  # such as invalid metadata, for which grpcio sets no status
             self._error = error
-        finally:
-            self._commit()
 
     async def _find_channel(self) -> None:
         if self._route.is_fallback():
@@ -322,11 +326,13 @@ class _Attempts:
     def cancel(self) -> bool:
         if self.done():
             return False
+        # With an interceptor, an attempt reports its cancellation only later.
+        was_running = self._attempt is None or not self._attempt.done()
         self._task.cancel()
         self._commit()
         if self._error is None:
             self._attempt.cancel()
-        return self.cancelled()
+        return was_running and self._error is None
 
     def cancelled(self) -> bool:
         return self.done() and self._error is None and self._attempt.cancelled()
@@ -366,6 +372,9 @@ class _MovableCall(grpc.aio.Call):
 
     def __init__(self, attempts: _Attempts) -> None:
         self._attempts = attempts
+
+    def __repr__(self) -> str:
+        return repr(self._attempts)
 
     def cancel(self) -> bool:
         return self._attempts.cancel()

@@ -410,3 +410,39 @@ async def test_an_interceptor_can_replace_the_request_of_a_waiting_call(serve, m
     monkeypatch.setattr(grpc.aio, "insecure_channel", connect)
     async with Caller(True, serve([0, 0], lambda request, _: request)) as caller:
         assert await caller.channel.unary_unary(METHOD, str.encode)("ann") == b"ANN"
+
+
+@pytest.mark.usefixtures("instrumented")
+@pytest.mark.parametrize("instances", [1, 2])
+async def test_canceling_an_instrumented_call_reports_success(instances, dead_port):
+    async with Caller(True, [dead_port(is_silent=True) for _ in range(instances)]) as caller:
+        call = caller.channel.unary_unary(METHOD)(b"")
+        assert call.cancel()
+        assert await call.code() is grpc.StatusCode.CANCELLED
+
+
+async def test_a_call_ends_if_all_tasks_are_canceled_as_it_starts(dead_port):
+    async with Caller(True, [dead_port(is_silent=True) for _ in range(2)]) as caller:
+        others = asyncio.all_tasks()
+        call = caller.channel.unary_unary(METHOD)(b"")
+        for task in asyncio.all_tasks() - others:
+            task.cancel()
+        async with asyncio.timeout(WAIT_SECONDS):
+            assert await call.code() is grpc.StatusCode.CANCELLED
+        assert "CANCELLED" in repr(call)
+
+
+async def test_a_call_does_not_move_if_its_attempt_swallows_the_cancellation(serve, monkeypatch):
+    async def swallow(_):
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        return True
+
+    async with Caller(True, serve([0, 0])) as caller:
+        await caller.call()
+        monkeypatch.setattr(f"{AsyncServiceChannel.__module__}._Attempts._was_not_sent", swallow)
+        call = caller.channel.unary_unary(METHOD)(b"")
+        await asyncio.sleep(0)
+        assert call.cancel()
+        await asyncio.sleep(0)
+        assert call.cancelled()
