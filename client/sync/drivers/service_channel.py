@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from types import TracebackType
 from typing import Any, Final, Self, TypeAlias
 
@@ -50,9 +52,10 @@ class ServiceChannel(grpc.Channel):
     ) -> None:
         environment.reject_in_simulation("a grpcio channel", "test it with LocalCluster")
         self._credentials = credentials
+        self._closer: int | None = None
         self._targets = Targets(credentials, options, authority)
         self._present: PresentChannels[grpc.Channel] = PresentChannels(
-            service, self._connect, _close, _state, self._targets.config
+            service, self._connect, self._end, _state, self._targets.config
         )
         self._worker = instances(self._update_targets, RESOLVE_SECONDS)
 
@@ -64,6 +67,17 @@ class ServiceChannel(grpc.Channel):
         if self._credentials is None:
             return grpc.insecure_channel(target.addresses, options)
         return grpc.secure_channel(target.addresses, self._credentials, options)
+
+    def _end(self, channel: grpc.Channel) -> None:
+        """Close a channel in a new thread, unless :meth:`close` asks for it.
+
+        Closing waits for the thread that runs the callbacks of calls, which may be this thread.
+        """
+        if self._closer == threading.get_ident():
+            channel.close()
+            return
+        with suppress(RuntimeError):  # no new threads, as at exit; gRPC closes a dropped channel
+            threading.Thread(target=channel.close, name="pinwheel-grpc-close", daemon=True).start()
 
     # grpc.Channel
 
@@ -101,7 +115,9 @@ class ServiceChannel(grpc.Channel):
     def close(self) -> None:
         """Reject new calls. Calls in flight continue."""
         self._worker.stop()
+        self._closer = threading.get_ident()
         self._present.close()
+        self._closer = None
 
     def __enter__(self) -> Self:
         return self
@@ -202,10 +218,6 @@ def _was_too_late(call: Any, route: CallRoute[grpc.Channel]) -> bool:
             return _was_not_sent(call, route)
         sleep(MIN_POLL_SECONDS)
     return False
-
-
-def _close(channel: grpc.Channel) -> None:
-    channel.close()
 
 
 _STATES: Final = {state.value[0]: state for state in grpc.ChannelConnectivity}

@@ -446,3 +446,19 @@ async def test_a_call_does_not_move_if_its_attempt_swallows_the_cancellation(ser
         assert call.cancel()
         await asyncio.sleep(0)
         assert call.cancelled()
+
+
+async def test_a_stream_times_out_on_a_channel_that_closes_after_it(dead_port):
+    """The status can precede the end of the read, and one thread of grpcio delivers both."""
+    for _ in range(5):
+        async with Caller(False, [dead_port(is_silent=True) for _ in range(2)]) as caller:
+            call = caller.channel.unary_stream(METHOD)(b"", 0.02)
+            ended = threading.Event()
+            if not call.add_callback(ended.set):
+                ended.set()
+        reading = threading.Thread(target=pytest.raises, args=(grpc.RpcError, next, call))
+        reading.daemon = True
+        reading.start()
+        reading.join(WAIT_SECONDS)
+        assert not reading.is_alive()
+        assert ended.wait(WAIT_SECONDS)
