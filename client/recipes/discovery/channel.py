@@ -292,6 +292,14 @@ class PresentChannels(Generic[C]):
         self._close_unused()
         return use, is_direct
 
+    def replace(self, use: ChannelUse[C]) -> None:
+        """Retire a direct channel that has a call in flight, and open another to its target."""
+        with self._lock:
+            if self._present.get(use.target) is use:
+                self._present[use.target] = self._open(use.target)
+                self._rotation = list(self._present.values())
+                self._retire(use)
+
     def is_connecting(self) -> bool:
         """Return whether to wait for a direct channel, rather than connect a combined one too."""
         with self._lock:
@@ -424,14 +432,21 @@ class CallRoute(Generic[C]):
         return self.is_direct and not self._present.is_ready(self.use)
 
     def was_not_sent(self, code: grpc.StatusCode, details: str | None) -> bool:
-        """Return whether a failed attempt certainly did not reach its instance.
+        """Return whether a failed attempt certainly did not reach its instance."""
+        return self.found_no_connection(code, details) and self.has_lost_connection()
+
+    def found_no_connection(self, code: grpc.StatusCode, details: str | None) -> bool:
+        """Return whether a status says that the attempt's direct channel had no connection.
 
         A server can relay the same error from its own backend, but not with its own address.
         """
-        if code is not grpc.StatusCode.UNAVAILABLE or not self.has_lost_connection():
+        if code is not grpc.StatusCode.UNAVAILABLE or not self.is_direct:
             return False
         details = unquote(details or "")
         return details.startswith(UNSENT) and f" {self.use.target.addresses}: " in details
+
+    def replace_channel(self) -> None:
+        self._present.replace(self.use)
 
     def move(self) -> bool:
         """Pick a channel again. If none is left, keep the current one and return False."""

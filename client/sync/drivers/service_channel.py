@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import threading
+import weakref
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from functools import partial
 from types import TracebackType
 from typing import Any, Final, Self, TypeAlias
 
@@ -28,6 +30,7 @@ from ...recipes.discovery.channel import (
 )
 from ...recipes.discovery.instance import Instance
 from ...runtime.background import Background
+from ...runtime.threads import ClientThread
 from ...runtime.waiting import sleep
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], None]
@@ -77,7 +80,7 @@ class ServiceChannel(grpc.Channel):
             channel.close()
             return
         with suppress(RuntimeError):  # no new threads, as at exit; gRPC closes a dropped channel
-            threading.Thread(target=channel.close, name="pinwheel-grpc-close", daemon=True).start()
+            ClientThread(channel.close, "closing").start()
 
     # grpc.Channel
 
@@ -171,12 +174,14 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
                 self._arity.startswith("unary") and _was_too_late(started, route) and route.move()
             ):
                 started = self._attempt(form, route)
-            is_active = started.add_callback(route.end)
+            # A weak reference, because gRPC cancels a call that the application drops.
+            end = partial(_end_call, weakref.ref(started), route)
+            is_active = started.add_callback(end)
         except BaseException:
             route.end()
             raise
         if not is_active:
-            route.end()
+            end()
         return started
 
     def _attempt(self, form: str, route: CallRoute[grpc.Channel]) -> Any:
@@ -208,6 +213,18 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
 
 def _was_not_sent(call: object, route: CallRoute[grpc.Channel]) -> bool:
     return isinstance(call, grpc.Call) and route.was_not_sent(call.code(), call.details())
+
+
+def _end_call(started: Callable[[], object], route: CallRoute[grpc.Channel]) -> None:
+    """End a call, and replace its channel if gRPC may have left the call's reads pending.
+
+    If a connection breaks under a new call and gRPC's own retry finds no other, gRPC reports the
+    status but may never complete the reads. Only closing the channel releases them.
+    """
+    call = started()
+    if isinstance(call, grpc.Call) and route.found_no_connection(call.code(), call.details()):
+        route.replace_channel()
+    route.end()
 
 
 def _was_too_late(call: Any, route: CallRoute[grpc.Channel]) -> bool:

@@ -5,6 +5,7 @@ import gc
 import json
 import socket
 import threading
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack, closing, suppress
 from functools import partial
@@ -462,3 +463,26 @@ async def test_a_stream_times_out_on_a_channel_that_closes_after_it(dead_port):
         reading.join(WAIT_SECONDS)
         assert not reading.is_alive()
         assert ended.wait(WAIT_SECONDS)
+
+
+async def test_a_stream_that_finds_no_connection_closes_its_channel(serve, dead_port, monkeypatch):
+    async with Caller(False, [dead_port(), *serve([0])]) as caller:
+        await caller.call()
+        present = caller.channel._present
+        (dead,) = (each for each in present._rotation if not present.is_ready(each))
+        await eventually_async(lambda: present._state(dead.channel, True) is FAILED)
+        stale, ready = [present._rotation.index(dead)], PresentChannels._ready
+        monkeypatch.setattr(present, "_ready", lambda: stale.pop() if stale else ready(present))
+        monkeypatch.setattr(f"{ServiceChannel.__module__}.SETTLE_SECONDS", 0)
+        monkeypatch.setattr(dead.channel, "close", close := MagicMock(wraps=dead.channel.close))
+        with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+            next(caller.channel.unary_stream(METHOD)(b""))
+        await eventually_async(lambda: close.called)
+        assert [each.target for each in present._rotation].count(dead.target) == 1
+        assert await caller.call()
+
+
+async def test_a_dropped_stream_is_canceled(dead_port):
+    async with Caller(False, [dead_port(is_silent=True) for _ in range(2)]) as caller:
+        call = weakref.ref(caller.channel.unary_stream(METHOD)(b"", wait_for_ready=True))
+        assert call() is None
