@@ -242,6 +242,9 @@ class _Attempts:
     def __repr__(self) -> str:
         return "<RPC waiting for a connection>" if self._attempt is None else repr(self._attempt)
 
+    def _has_started(self) -> bool:
+        return self._attempt is not None
+
     def _serialize(self, request: Any) -> bytes | None:
         """Serialize the request only once, because the caller may then reuse the message."""
         serialize: Callable[[Any], bytes] = self._method.get(SERIALIZER)
@@ -295,7 +298,7 @@ class _Attempts:
         if self._committed.is_set():
             return
         self._committed.set()
-        if self._attempt is None and self._error is None:
+        if not self._has_started() and self._error is None:
             try:  # only grpcio can make a call with the status CANCELLED; it sends nothing yet
                 self._attempt = self._start()
                 self._attempt.cancel()
@@ -327,7 +330,7 @@ class _Attempts:
         if self.done():
             return False
         # With an interceptor, an attempt reports its cancellation only later.
-        was_running = self._attempt is None or not self._attempt.done()
+        was_running = not (self._has_started() and self._attempt.done())
         self._task.cancel()
         self._commit()
         if self._error is None:
