@@ -27,11 +27,13 @@ from .job_bid import MAX_WIDTH
 MAX_QUEUES: Final = 1024
 """The number of queues for which a client remembers what it has learned."""
 MAX_CROWD: Final = 1024.0
+"""The highest estimate of the number of idle clients, which limits a wait to five steps."""
 STEP_LATENCIES: Final = 1.5
 """The length of a step, which allows for claims that are slower than the last."""
 MAX_LATENCY_SECONDS: Final = 0.25
 """Keeps a claim that waited out an outage from delaying later ones."""
 MAX_BACKOFF_ROUNDS: Final = 16
+"""The longest backoff after lost races, in multiples of the latency."""
 
 
 @dataclass(slots=True)
@@ -63,6 +65,7 @@ class Contention:
         """The number of clients with idle workers, each assumed to have as many as this one."""
         self._arrival_revision = 0
         self.has_arrived = False
+        """Whether this client has written the queue's arrival key."""
         self._wins = 0
         self._latency_seconds = MAX_LATENCY_SECONDS
         """The time until other workers see a claim."""
