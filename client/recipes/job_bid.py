@@ -4,7 +4,7 @@ If all workers tried the same job, every lost race would be a Raft write. So a b
 few free jobs, and nested transactions claim the first of them that is still free.
 
 Every bid must be idempotent, even if a copy arrives after its job has been finished. A claim
-rewrites its job, which is enough for a bid with one job. A copy of a wider bid would go on to the
+rewrites its job, which is enough for a bid with one job. A copy of a wider bid would take the
 next job. So a wide bid also writes a cutoff key, and fails if that key is newer than the bid.
 """
 

@@ -1,4 +1,4 @@
-"""How a worker adapts to the other workers of its queue (sans-I/O).
+"""A worker's adaptation to the other workers of its queue (sans-I/O).
 
 Idle workers do not register, because a worker that takes with a short timeout would then write all
 the time. Each client learns from the races that it wins and loses instead. For the first race, it

@@ -149,7 +149,7 @@ class Section:
         self.holders -= 1
 
     async def read(self) -> None:
-        expect("the number of writers beside a reader", self.holders, 0)
+        expect("the number of writers while a reader holds the lock", self.holders, 0)
         self.readers += 1
         await asyncio.sleep(HOLD_SECONDS)
         self.readers -= 1

@@ -35,9 +35,9 @@ from ..kv import KV
 from ..recipe_core import core_of
 
 STALL_SECONDS: Final = 0.25
-"""How much longer than expected a holder's function or commit may take before it loses the turn."""
+"""The time by which a holder's function or commit may be late before it loses the turn."""
 MAX_OVERTAKE_SECONDS: Final = 5.0
-"""How long calls with shorter timeouts can overtake a waiter, at most."""
+"""The longest time for which calls with shorter timeouts can overtake a waiter."""
 MAX_STREAK: Final = 8
 """The number of commits in a row after which a line leaves a gap for other writers."""
 

@@ -1,4 +1,4 @@
-"""What the sources that poll make etcd do."""
+"""The load that the polling sources put on etcd."""
 
 from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.console.key_range import ALL_KEYS

@@ -1,4 +1,4 @@
-"""What a watch cache's checks detect, and what they cost etcd."""
+"""The restores that a watch cache's checks detect, and their cost for etcd."""
 
 import asyncio
 

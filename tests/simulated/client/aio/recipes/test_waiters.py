@@ -1,4 +1,4 @@
-"""What the waiters of semaphores and barriers cost, and that no fault strands them."""
+"""The cost of semaphore and barrier waiters, and their liveness under faults."""
 
 import asyncio
 import json
