@@ -380,7 +380,7 @@ def test_a_candidate_interrupted_by_ctrl_c_leaves_the_queue(
         import sys, threading, time
         from etcd_pinwheel import Client
         def report(candidacy):
-            while candidacy._watch is None:
+            while candidacy._watches is None:
                 time.sleep(0.01)
             print("waiting", flush=True)
         try:
