@@ -202,11 +202,11 @@ def check(record, app):
 
 
 def _delays(session, is_calm):
-    # A leader's operation ends with its function. If close() could not wait for that, the leader
-    # resigns afterward, which may time out during a fault.
+    # A leader's operation ends with its function. If close() could not wait for that and the
+    # resignation, the leader resigns afterward on a new connection, which may time out in a fault.
     resign_seconds = 0 if is_calm else CLOSE_SECONDS
     late = [
-        run.end + resign_seconds
+        max(run.end, session.closed_at) + resign_seconds
         for run in session.runs
         if run.end > session.closing_at + _PROMPT_SECONDS
     ]

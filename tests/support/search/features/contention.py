@@ -81,7 +81,8 @@ async def job_burst(etcd, this):
 
 
 async def _run_job(this, job):
-    outcome = "canceled"
+    # Threads cannot be canceled, so the blocking client counts CancelledError like any exception
+    outcome = "failed" if this.app.is_blocking else "canceled"
     try:
         await asyncio.sleep(this.random.uniform(0, 0.05))
         outcome = "failed" if this.random.random() < 0.15 else "done"
