@@ -112,6 +112,7 @@ class AsyncJobClaim:
         self, jobs: tuple[FreeJob, ...], revision: int, bidder: int, now: float | None
     ) -> Outcome:
         """Try to claim the first of these jobs that is still free. See :class:`.Bid`."""
+        await self._withdraw_last()  # the search may repeat a bid that raised after it had won
         lease, worker = await self._renew_lease(), new_worker_id(self._worker)
         bid = Bid(self._keys, jobs, revision, worker, lease.id, bidder, now)
         outcome = await self._send(bid)

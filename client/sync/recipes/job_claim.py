@@ -113,6 +113,7 @@ class JobClaim:
         self, jobs: tuple[FreeJob, ...], revision: int, bidder: int, now: float | None
     ) -> Outcome:
         """Try to claim the first of these jobs that is still free. See :class:`.Bid`."""
+        self._withdraw_last()  # the search may repeat a bid that raised after it had won
         lease, worker = self._renew_lease(), new_worker_id(self._worker)
         bid = Bid(self._keys, jobs, revision, worker, lease.id, bidder, now)
         outcome = self._send(bid)

@@ -154,6 +154,20 @@ def test_bids_shrink_to_the_limits_of_the_server(contended, monkeypatch, limit):
     assert (contended.take(contended.queue()).text, len(txns(contended))) == ("1", 1)
 
 
+def test_a_worker_that_may_not_dead_letter_a_job_leaves_no_claim(contended):
+    def deny_dead_letters(request):
+        if KEYS.failed.prefix not in request.message.SerializeToString():
+            return contended.core.answer(request)
+        return contended.core.fail(request, PermissionDenied("denied", code=Code.PERMISSION_DENIED))
+
+    queue = contended.queue(1)
+    contended.kill(contended.take(queue))
+    contended.fate = deny_dead_letters
+    with pytest.raises(PermissionDenied):
+        contended.take(queue, lease=contended.lease())
+    assert "claims" not in contended.folders
+
+
 def test_a_worker_makes_narrow_bids_while_the_store_is_full(contended):
     full = NoSpace("full", code=Code.RESOURCE_EXHAUSTED, attempts=1)
     contended.on_next_txn(lambda request: contended.core.fail(request, full))
