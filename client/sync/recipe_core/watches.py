@@ -74,11 +74,13 @@ class WatchGroup:
         that must react sooner starts its watch now, and reads afterward.
         """
         caller = self._core.caller
-        options = watch.watch(caller, key, range_end, filters=filters, progress_notify=True)
-        options = replace(options, notify_resumed=True)
         if after:
-            options.request.start_revision = after + 1
-            options = replace(options, known_revision=after)
+            options = watch.watch_after(
+                caller, after, key, range_end, filters=filters, notify_resumed=True
+            )
+        else:
+            options = watch.watch(caller, key, range_end, filters=filters, progress_notify=True)
+            options = replace(options, notify_resumed=True)
         if timeout is not None:
             options = replace(options, timeout_seconds=timeout)
         added = Watch(self._core, options)
