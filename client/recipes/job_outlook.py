@@ -27,6 +27,7 @@ class Outlook:
     def __init__(self, keys: JobKeys, claims: RangeResult, head: RangeResult) -> None:
         self._keys = keys
         self.revision = claims.revision
+        """The revision of the reads. A worker reads again before it bids after a wait."""
         jobs, start = keys.jobs, len(keys.claims)
         self._claimed = {jobs + kv.key[start:] for kv in claims}
         """The keys of the claimed jobs."""
@@ -69,7 +70,7 @@ class Outlook:
 
     def apply(self, batch: WatchBatch) -> None:
         """Apply the events of one revision."""
-        self.revision, keys = batch.revision, self._keys
+        keys = self._keys
         for event in batch.events:
             key, exists = event.key, event.type is EventType.PUT
             if key.startswith(keys.claims):
