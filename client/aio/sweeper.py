@@ -75,11 +75,7 @@ class AsyncSweeper:
     @classmethod
     def of(cls, core: AsyncRecipeCore) -> AsyncSweeper:
         """Return the sweeper that a client shares with its namespaces and views."""
-        singletons = core.shared.singletons
-        if cls not in singletons:
-            singletons.setdefault(cls, cls(core.unscoped()))  # two threads both use the first
-        sweeper: AsyncSweeper = singletons[cls]
-        return sweeper
+        return core.shared.singleton(cls, lambda: cls(core.unscoped()))
 
     def log_of(self, lease: AsyncLease) -> ClaimLog:
         """Return the log of claims on a lease. Those that are not in use are deleted if found."""

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed
 
 if TYPE_CHECKING:
     from .claim_checks import ClaimChecks
+
+T = TypeVar("T")
 
 
 class SharedState:
@@ -33,6 +35,13 @@ class SharedState:
         """The first ``close`` that found any terms."""
         self.closing: ClientClosed | None = None
         """The error that ends the streams. The channel stays open longer, for the releases."""
+
+    def singleton(self, kind: type[T], create: Callable[[], T]) -> T:
+        """Return the client's object of a class, and create it on first use."""
+        if kind not in self.singletons:
+            self.singletons.setdefault(kind, create())  # two threads both use the first
+        found: T = self.singletons[kind]
+        return found
 
     def check_not_closing(self) -> None:
         """Raise ClientClosed once closing has begun, although unary calls still work."""

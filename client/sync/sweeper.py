@@ -76,11 +76,7 @@ class Sweeper:
     @classmethod
     def of(cls, core: RecipeCore) -> Sweeper:
         """Return the sweeper that a client shares with its namespaces and views."""
-        singletons = core.shared.singletons
-        if cls not in singletons:
-            singletons.setdefault(cls, cls(core.unscoped()))  # two threads both use the first
-        sweeper: Sweeper = singletons[cls]
-        return sweeper
+        return core.shared.singleton(cls, lambda: cls(core.unscoped()))
 
     def log_of(self, lease: Lease) -> ClaimLog:
         """Return the log of claims on a lease. Those that are not in use are deleted if found."""

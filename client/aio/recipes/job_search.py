@@ -54,10 +54,9 @@ class AsyncJobSearch:
         self._keys = keys
         self._lease_id = lease_id
         self._claim = claim
-        singletons = core.shared.singletons
-        if Contentions not in singletons:
-            singletons.setdefault(Contentions, Contentions(environment.new_random()))
-        contentions: Contentions = singletons[Contentions]
+        contentions = core.shared.singleton(
+            Contentions, lambda: Contentions(environment.new_random())
+        )
         self._contention = contentions.of(core.caller.full_key(keys.prefix))
         self._read_seconds = 0.0
         """The time that it last took to read the queue."""

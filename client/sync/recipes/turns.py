@@ -123,11 +123,9 @@ class Turn:
     def __init__(self, kv: KV, deadline: float, addition: Addition | None) -> None:
         self._kv = kv
         self._core = core = core_of(kv)
-        caller, singletons = core.caller, core.shared.singletons
+        caller = core.caller
         self._now = caller.now
-        if _Lines not in singletons:
-            singletons.setdefault(_Lines, _Lines())  # two threads both use the first
-        self._lines: _Lines = singletons[_Lines]
+        self._lines = core.shared.singleton(_Lines, _Lines)
         self._can_wait = can_wait()
         self._owner = running() if self._can_wait else None
         self._deadline = deadline
