@@ -35,12 +35,21 @@ from .config_sources.schema import (
 )
 from .config_sources.source import Source
 from .config_sources.srv import SrvResolver
-from .endpoints import Endpoint, PathLike, Tls, check_zone, parse_endpoints, reject_credentials
+from .endpoints import (
+    Endpoint,
+    Tls,
+    check_zone,
+    full_pem_paths,
+    parse_endpoints,
+    reject_credentials,
+    resolve_endpoint,
+)
 from .error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry_setting
 from .error_handler.retry_policy import RetryPolicyLike, to_retry_policy
 from .errors import ConfigError, InvalidArgument
 from .interceptors.api import Interceptor, to_interceptors
 from .metadata import MetadataValue, merge_metadata
+from .paths import PathLike, full_path
 from .tokens import reject_other_token
 
 if TYPE_CHECKING:
@@ -188,7 +197,7 @@ class Config:
         self._check_chain_settings()
         _check_credentials(self)
         if self.password_file is not None:  # the application may change its working directory
-            path = os.path.abspath(os.path.expanduser(self.password_file))
+            path = os.path.normpath(full_path(self.password_file))
             object.__setattr__(self, "password_file", path)
         for name in ("discovery_srv", "discovery_srv_name", "namespace"):
             if getattr(self, name) is not None and not _is_text(getattr(self, name)):
@@ -336,6 +345,15 @@ SECRET_SETTINGS: Final = frozenset(each.name for each in fields(Config) if not e
 def is_omitted(config: Config, name: str) -> bool:
     """Return whether a connection's time limit is left to the client."""
     return name in _DEFAULTS_BY_IDENTITY and getattr(config, name) is _DEFAULTS_BY_IDENTITY[name]
+
+
+def with_full_paths(config: Config) -> Config:
+    """Return the settings that a client uses internally. ``client.config`` stays as written."""
+    paths: dict[str, Any] = full_pem_paths(config)
+    endpoints = tuple(map(resolve_endpoint, config.endpoints))
+    if not paths and all(new is old for new, old in zip(endpoints, config.endpoints, strict=True)):
+        return config
+    return replace(config, endpoints=endpoints, **paths)
 
 
 def without_secrets(settings: Mapping[str, Any]) -> dict[str, Any]:

@@ -12,7 +12,8 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Container, Iterable, Mapping
-from dataclasses import dataclass, field, fields
+from copy import copy
+from dataclasses import dataclass, field, fields, replace
 from ipaddress import ip_address
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
@@ -21,10 +22,10 @@ from ..balancers.pickling import accepts_older_pickles
 from ..base import environment, isolation
 from .arguments import is_text
 from .errors import ConfigError
+from .paths import PathLike as PathLike
+from .paths import full_path, is_pem_text, socket_address
 
 DEFAULT_PORT: Final = 2379
-
-PathLike: TypeAlias = str | os.PathLike[str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,6 +93,8 @@ class Endpoint:
     """The member's availability zone, or None if it is unknown."""
     labels: Mapping[str, str] = field(default_factory=dict, kw_only=True, repr=False, hash=False)
     """Other attributes of the endpoint. Balancers get them together with ``zone``."""
+    _socket: str = field(default="", init=False, repr=False, compare=False)
+    """The full path of a relative Unix socket, once a client has resolved it."""
 
     def __post_init__(self) -> None:
         check_zone(self.zone)
@@ -119,6 +122,37 @@ class Endpoint:
         """The address as a gRPC target."""
         scheme, _, rest = self.url.partition("://")
         return f"unix:{rest}" if scheme.startswith("unix") else rest
+
+
+def full_pem_paths(settings: Any) -> dict[str, str]:
+    """Return the full path of each relative ``ca``, ``cert`` and ``key`` of a Config or a Tls."""
+    sources = {name: getattr(settings, name) for name in ("ca", "cert", "key")}
+    return {
+        name: full_path(source)
+        for name, source in sources.items()
+        if isinstance(source, str | os.PathLike)
+        and source
+        and not (os.path.isabs(source) or is_pem_text(source))
+    }
+
+
+def resolve_endpoint(endpoint: Endpoint) -> Endpoint:
+    """Return an endpoint with the same URL that no longer depends on the working directory."""
+    changes: dict[str, object] = {}
+    if endpoint.tls is not None and (paths := full_pem_paths(endpoint.tls)):
+        changes["tls"] = replace(endpoint.tls, **paths)
+    path = endpoint.url.partition("://")[2]
+    if endpoint.url.startswith(_UNIX) and not (endpoint._socket or path.startswith(("/", "\0"))):
+        changes["_socket"] = full_path(path)
+    resolved = copy(endpoint) if changes else endpoint
+    for name, value in changes.items():
+        object.__setattr__(resolved, name, value)
+    return resolved
+
+
+def resolved_socket(endpoint: Endpoint) -> str:
+    """Return the path to dial if the endpoint is a relative Unix socket, or else ""."""
+    return endpoint._socket and socket_address(endpoint._socket)
 
 
 def check_zone(zone: object) -> None:
@@ -323,6 +357,8 @@ def tls_name(host: str) -> str:
 
 def is_local(url: str) -> bool:
     """Return whether a URL refers to the local machine."""
+    if url.startswith(_UNIX):  # in unix://name:port, the whole is a file name
+        return True
     host = urlsplit(url).hostname or "localhost"
     try:
         address = ip_address(host)

@@ -90,7 +90,7 @@ class Reader:
 
     @property
     def config(self) -> Config:
-        return self._etcd.config
+        return self._etcd._resolved_config
 
     @property
     def held_writes(self) -> HeldWrites:
@@ -111,7 +111,7 @@ class Reader:
 
         The members' hashes are not compared, because each member would have to read all its data.
         """
-        etcd = Client(config=self._etcd.config)
+        etcd = Client(config=self._etcd._resolved_config)
         try:
             examined = await asyncio.to_thread(examine, etcd, with_hashes=False)
         finally:

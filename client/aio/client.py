@@ -18,7 +18,7 @@ from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
 from ..arguments import Duration, seconds
 from ..channel.endpoint_view import EndpointView, HeldWrites
-from ..config import Config, Settings, resolve_config
+from ..config import Config, Settings, resolve_config, with_full_paths
 from ..endpoints import Endpoint, EndpointLike, PathLike, active_isolation
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike
@@ -90,7 +90,7 @@ class AsyncClient(AsyncNamespace):
             from ..redirection import redirect
 
             self.config = redirect(self.config, active)
-        core, prefix = AsyncCore.of(self.config), self.config.namespace
+        core, prefix = AsyncCore.of(with_full_paths(self.config)), self.config.namespace
         core.shared.client, core.shared.load_unary = weakref.ref(self), lazy.load_unary
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
@@ -142,6 +142,11 @@ class AsyncClient(AsyncNamespace):
     @property
     def _runtime(self) -> AsyncRuntime:
         return self._core.runtime
+
+    @property
+    def _resolved_config(self) -> Config:
+        """The settings for a further client, which may be created in another working directory."""
+        return self._runtime.endpoint_set.config
 
     @classmethod
     def from_toml(cls, path: PathLike, **settings: Unpack[Settings]) -> Self:

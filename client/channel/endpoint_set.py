@@ -8,7 +8,13 @@ from typing import Generic, TypeVar
 
 from ...base import environment
 from ..config import Config
-from ..endpoints import Endpoint, EndpointLike, isolated_endpoints, parse_endpoints
+from ..endpoints import (
+    Endpoint,
+    EndpointLike,
+    isolated_endpoints,
+    parse_endpoints,
+    resolve_endpoint,
+)
 from ..errors import ConfigError
 from ..runtime import events
 from .channel import Channel
@@ -28,7 +34,7 @@ class EndpointSet(Generic[Setup]):
     """
 
     def __init__(self, config: Config, prepare: Callable[[Config, Endpoint], Setup]) -> None:
-        self._config = config
+        self.config = config
         self._prepare = prepare
         self._lock = environment.new_lock()
         """Serializes endpoint changes."""
@@ -57,16 +63,16 @@ class EndpointSet(Generic[Setup]):
 
     def read(self, given: EndpointLike | Iterable[EndpointLike]) -> tuple[Endpoint, ...]:
         """Parse user-supplied endpoints and warn of plaintext credentials. Raises ConfigError."""
-        endpoints = isolated_endpoints(parse_endpoints(given, has_tls=self._config.has_tls))
+        endpoints = isolated_endpoints(parse_endpoints(given, has_tls=self.config.has_tls))
         self._check_password(endpoints)
-        return endpoints
+        return tuple(map(resolve_endpoint, endpoints))
 
     def change(self, given: EndpointLike | Iterable[EndpointLike], why: str) -> None:
         """Replace the endpoints. Raises ConfigError or ClientClosed."""
         endpoints = self.read(given)
         with self._lock:
             is_same = set(endpoints) == set(self.endpoints)
-            setups = {each: self._prepare(self._config, each) for each in endpoints if not is_same}
+            setups = {each: self._prepare(self.config, each) for each in endpoints if not is_same}
             self.configured = endpoints if why == "set" else self.configured
             if is_same:
                 return
@@ -87,7 +93,7 @@ class EndpointSet(Generic[Setup]):
         self._check_password([endpoint])  # discovery contacts members before adding them
         last = self._setups.get(endpoint)
         try:
-            setup = self._prepare(self._config, endpoint)
+            setup = self._prepare(self.config, endpoint)
         except (ConfigError, OSError) as error:  # OSError: out of file descriptors
             if last is None:
                 raise
@@ -104,7 +110,7 @@ class EndpointSet(Generic[Setup]):
 
     def _check_password(self, endpoints: Iterable[Endpoint]) -> None:
         """Warn once if the password or token would be sent in plaintext."""
-        config = self._config
+        config = self.config
         secret = "password" if config.token is None else "token"
         if self._warned or (config.username is None and config.token is None):
             return
@@ -114,14 +120,14 @@ class EndpointSet(Generic[Setup]):
 
     def current_config(self) -> Config:
         """Return the client's configuration with its current endpoints."""
-        if self._config.discovery_srv is not None:
-            return self._config
-        return replace(self._config, endpoints=self.endpoints)
+        if self.config.discovery_srv is not None:
+            return self.config
+        return replace(self.config, endpoints=self.endpoints)
 
     def destination(self) -> str:
         """Return the first endpoint's URL, or the SRV domain until endpoints are discovered."""
         endpoints = self.endpoints
-        return endpoints[0].url if endpoints else self._config.discovery_srv or ""
+        return endpoints[0].url if endpoints else self.config.discovery_srv or ""
 
     def __str__(self) -> str:
         return ", ".join(_urls(self.endpoints)) or "endpoints yet to be found"

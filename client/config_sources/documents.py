@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from contextlib import suppress
 from io import StringIO
@@ -14,6 +13,7 @@ from ...base.text.nesting import TooDeep, check_depth, parse_toml
 from ...base.text.text_files import UndecodableText, decode_text, paste_hint
 from ..errors import ConfigError
 from ..formats.suffixes import format_of
+from ..paths import full_path
 
 _SYNTAXES: Final = {"yaml": "YAML", "json": "JSON", "jsonc": "JSON"}
 _OTHER_SUFFIX: Final = "; for YAML or JSON, the name must end in .yaml or .json"
@@ -45,10 +45,13 @@ def load_document(name: str) -> dict[str, Any]:
 
 
 def _read(name: str) -> str:
+    path = name
     try:
-        text = decode_text(Path(os.path.expanduser(name)).read_bytes())
+        path = full_path(name)
+        text = decode_text(Path(path).read_bytes())
     except OSError as error:
-        raise ConfigError(name, f"cannot be read: {error.strerror}") from error
+        where = "" if path == name else f" ({path})"
+        raise ConfigError(name, f"cannot be read: {error.strerror}{where}") from error
     except UndecodableText as error:
         raise ConfigError(name, f"{error}; save the file as UTF-8") from error
     except ValueError as error:  # a null character in the name

@@ -69,7 +69,7 @@ class Examination:
 
     def __init__(self, etcd: Client, *, with_hashes: bool | None) -> None:
         self._etcd = etcd
-        self._config = etcd.config
+        self._config = etcd._resolved_config
         self._with_hashes = with_hashes
         self._hash_denied = False
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from ...endpoints import PathLike
 from ...errors import SettingsError
+from ...paths import PathLike, full_path
 from ..cache_file import read_cache_file, write_cache_file
 from .limits import check_stored
 from .release import Layer, to_json
@@ -27,7 +27,7 @@ class ReleaseCacheFile:
     """
 
     def __init__(self, path: PathLike, namespace: str = "") -> None:
-        self.path = Path(path)
+        self.path = Path(full_path(path))
         self._namespace = namespace
 
     def write(self, layers: Sequence[Layer], releases: Releases) -> str:

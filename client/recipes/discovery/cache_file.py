@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from ....base import environment
 from ....base.text.nesting import check_depth
-from ...endpoints import PathLike
 from ...errors import InvalidArgument
+from ...paths import PathLike, full_path
 from ...stored_json import MAX_STORED_DEPTH
 from ..cache_file import read_cache_file, write_cache_file
 from .instance import Instance
@@ -33,7 +33,7 @@ class InstanceCacheFile:
     def __init__(self, path: PathLike, prefix: str) -> None:
         if not isinstance(path, str | os.PathLike) or not Path(path).name:
             raise InvalidArgument(f"the cache file must be a file path; got {path!r}")
-        self.path = Path(path).expanduser().absolute()  # The working directory may change later.
+        self.path = Path(full_path(path))
         self._prefix = prefix
         self.latest: Mapping[str, Instance] = {}
         """The instances to save. :meth:`save` reads this, so a delayed thread writes fresh data."""

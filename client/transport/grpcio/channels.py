@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from typing import Any, Final, TypeAlias
+from urllib.parse import quote
 
 import grpc
 
@@ -36,7 +37,7 @@ from ...channel.failure_reason import (
 )
 from ...config import ChannelArgument, Config
 from ...config_sources.proxy import parse_proxy
-from ...endpoints import Endpoint, Tls, tls_name
+from ...endpoints import Endpoint, Tls, resolved_socket, tls_name
 from ...runtime.addresses import Address, format_address
 from ...runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
 from ..certificates import read_certificates
@@ -104,9 +105,14 @@ def channel_setup(config: Config, endpoint: Endpoint) -> ChannelSetup:
     asked = options.get("grpc.ssl_target_name_override", host)
     server_name = "" if tls is None else str(asked)
     has_own_timeout = _CONNECT_TIMEOUT in config.grpc_options
-    return ChannelSetup(
-        endpoint.target, tuple(options.items()), credentials, server_name, has_own_timeout
-    )
+    target = _target_of(endpoint)
+    return ChannelSetup(target, tuple(options.items()), credentials, server_name, has_own_timeout)
+
+
+def _target_of(endpoint: Endpoint) -> str:
+    """Return a target URI. The working directory's name may contain ``%``, ``?`` or ``#``."""
+    path = resolved_socket(endpoint)
+    return f"unix:{quote(os.fsencode(path), safe='/:')}" if path else endpoint.target
 
 
 def _proxy_options(url: str) -> Options:

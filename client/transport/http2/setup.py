@@ -10,7 +10,7 @@ from ....base import environment
 from ....protos.rpc import Rpc
 from ...channel.connection import MAX_RESPONSE_BYTES, EarlyRequest
 from ...config import Config
-from ...endpoints import Endpoint, tls_name
+from ...endpoints import Endpoint, resolved_socket, tls_name
 from ...runtime.addresses import Address
 from .request_heads import RequestHeads
 
@@ -83,7 +83,7 @@ def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
     if tls is not None:
         environment.reject_in_simulation("TLS", "test it with LocalCluster(tls=True)")
     is_unix = endpoint.url.startswith("unix")
-    address = endpoint.target.removeprefix("unix:")
+    address = resolved_socket(endpoint) or endpoint.target.removeprefix("unix:")
     name = "" if tls is None else tls.server_name or ""
     host = "localhost" if is_unix else address.rpartition(":")[0].strip("[]")
     return ConnectionSetup(

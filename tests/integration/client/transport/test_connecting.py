@@ -75,6 +75,22 @@ def test_other_address_families_connect(
         client.close()
 
 
+@pytest.mark.process
+@pytest.mark.parametrize("folder", ["run", "50% #1?", "deep" * 30])
+def test_a_relative_socket_is_found_after_chdir(server, connect, tmp_path, monkeypatch, folder):
+    (tmp_path / folder / "below").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / folder)
+    listener = socket.socket(socket.AF_UNIX)
+    listener.bind("localhost:2379")
+    listener.listen()
+    with Forwarder(server.endpoint, listener=listener):
+        client = connect(["unix://localhost:2379"], timeout=WAIT_SECONDS)
+        monkeypatch.chdir("below")
+        client.put("k", "v")
+        assert list(client.endpoints) == ["unix://localhost:2379"]
+        client.close()
+
+
 # TLS
 
 
