@@ -13,7 +13,6 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from ..base.text.pem_files import key_file
 from ..client.config import Config
 from ..client.endpoints import Endpoint, Tls, isolated_endpoints, tls_name
 from ..client.errors import ConfigError
@@ -86,11 +85,8 @@ def _context(tls: Tls) -> ssl.SSLContext:
     # Older Pythons set this option, which makes a closed connection look like a TLS alert
     context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
     context.set_alpn_protocols(["h2"])
-    with suppress(ConfigError, OSError):  # the client reports what is wrong with the files
-        pems = read_certificates(replace(tls, ca=None))
-        if pems.cert and pems.key:
-            with key_file(pems.cert + pems.key) as path:
-                context.load_cert_chain(path)
+    with suppress(ConfigError):  # the client reports what is wrong with the files
+        read_certificates(replace(tls, ca=None)).load_key_pair(context)
     return context
 
 

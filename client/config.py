@@ -38,10 +38,12 @@ from .config_sources.srv import SrvResolver
 from .endpoints import (
     Endpoint,
     Tls,
+    check_key_password,
     check_zone,
     full_pem_paths,
     parse_endpoints,
     reject_credentials,
+    repr_without_keys,
     resolve_endpoint,
 )
 from .error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry_setting
@@ -134,11 +136,14 @@ class Config:
     """A pre-issued token, or a function that returns the current one. The function is called again
     when etcd rejects its token."""
     ca: PathLike | bytes | None = None
-    """The CA certificates for TLS endpoints without per-endpoint :class:`Tls` settings."""
+    """The CA certificates for TLS endpoints without per-endpoint :class:`Tls` settings. Like
+    ``cert`` and ``key``, it is a path, or PEM as text or bytes."""
     cert: PathLike | bytes | None = None
     """The client certificate for those endpoints."""
     key: PathLike | bytes | None = field(default=None, repr=False)
     """The private key of ``cert``."""
+    key_password: str | None = field(default=None, repr=False)
+    """The passphrase of an encrypted key, including that of an endpoint with its own settings."""
     server_name: str | None = None
     """The name to verify in the server's certificate, instead of the endpoint's host."""
     keepalive_time: float | None = _DEFAULTS_BY_IDENTITY["keepalive_time"]
@@ -185,6 +190,7 @@ class Config:
         ) -> None: ...
 
     def __post_init__(self) -> None:
+        check_key_password(self.key_password)
         object.__setattr__(self, "endpoints", self._own_endpoints())
         for name in DURATIONS:
             object.__setattr__(self, name, _seconds(name, getattr(self, name)))
@@ -235,6 +241,9 @@ class Config:
             raise ConfigError(
                 "keepalive_time", "must be at least 5 s, or etcd closes the connection"
             )
+
+    def __repr__(self) -> str:
+        return repr_without_keys(self)
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave out the omitted settings, because a pickle does not preserve identity."""
@@ -331,7 +340,12 @@ class Config:
         Returns:
             Its own settings or else the client's, or None if it does not use TLS.
         """
-        return endpoint.tls or self._tls if endpoint.secure else None
+        if not endpoint.secure:
+            return None
+        tls = endpoint.tls or self._tls
+        if self.key_password and tls.key is not None and tls.key_password is None:
+            return replace(tls, key_password=self.key_password)
+        return tls
 
     @property
     def _tls(self) -> Tls:
@@ -394,6 +408,7 @@ class Settings(TypedDict, total=False):
     ca: PathLike | bytes | None
     cert: PathLike | bytes | None
     key: PathLike | bytes | None
+    key_password: str | None
     server_name: str | None
     keepalive_time: Duration | None
     keepalive_timeout: Duration

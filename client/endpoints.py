@@ -28,21 +28,24 @@ from .paths import full_path, is_pem_text, socket_address
 DEFAULT_PORT: Final = 2379
 
 
+@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class Tls:
     """TLS settings for one endpoint.
 
-    Certificates and keys are in PEM format, given as a path or as bytes. An empty string is treated
-    as None.
+    Certificates and keys are in PEM format, given as a path, as text or as bytes. An empty string
+    is treated as None.
 
     Args:
         ca: The CA certificates to trust. None uses the system's and those bundled with grpcio.
         cert: The client certificate for mutual TLS. None sends no certificate.
         key: The private key for ``cert``. Required if and only if ``cert`` is set.
         server_name: The name to verify in the member's certificate. None uses the endpoint's host.
+        key_password: The passphrase of an encrypted ``key``. None uses the client's.
 
     Raises:
-        ConfigError: Only one of ``cert`` and ``key`` is set, or ``server_name`` is not a string.
+        ConfigError: Only one of ``cert`` and ``key`` is set, or ``server_name`` or ``key_password``
+            is not a string.
     """
 
     ca: PathLike | bytes | None = None
@@ -53,9 +56,12 @@ class Tls:
     """The private key for ``cert``."""
     server_name: str | None = None
     """The name to verify in the member's certificate. None uses the endpoint's host."""
+    key_password: str | None = field(default=None, repr=False)
+    """The passphrase of an encrypted ``key``. None uses the client's."""
 
     def __post_init__(self) -> None:
-        for name in ("ca", "cert", "key", "server_name"):
+        check_key_password(self.key_password)
+        for name in ("ca", "cert", "key", "server_name", "key_password"):
             if isinstance(value := getattr(self, name), str) and not value:  # an empty variable
                 object.__setattr__(self, name, None)
         if (self.cert is None) != (self.key is None):
@@ -63,6 +69,9 @@ class Tls:
             raise ConfigError(missing, f"is required when {present} is set")
         if self.server_name is not None and not is_text(self.server_name):
             raise ConfigError("server_name", f"must be a valid string; got {self.server_name!r}")
+
+    def __repr__(self) -> str:
+        return repr_without_keys(self)
 
 
 @accepts_older_pickles
@@ -122,6 +131,21 @@ class Endpoint:
         """The address as a gRPC target."""
         scheme, _, rest = self.url.partition("://")
         return f"unix:{rest}" if scheme.startswith("unix") else rest
+
+
+def check_key_password(password: object) -> None:
+    """Raise ConfigError unless the value is text or None."""
+    if password is not None and not is_text(password):
+        raise ConfigError("key_password", "must be a string; in a file, put it in quotes")
+
+
+def repr_without_keys(settings: Any) -> str:
+    """Return a dataclass's usual repr. The PEM data of ``cert`` or ``ca`` may include a key."""
+    shown = {
+        each.name: repr(getattr(settings, each.name)) for each in fields(settings) if each.repr
+    }
+    shown |= {name: "<PEM with a key>" for name in ("ca", "cert") if "PRIVATE KEY" in shown[name]}
+    return f"{type(settings).__qualname__}({', '.join(map('='.join, shown.items()))})"
 
 
 def full_pem_paths(settings: Any) -> dict[str, str]:

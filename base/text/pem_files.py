@@ -16,12 +16,16 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final, Self
 
-from .text_files import detect_encoding
+from .text_files import detect_encoding, read_limited
 
 _BLOCK: Final = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----(.+?)-----END \1-----", re.DOTALL)
 _END: Final = re.compile(rb"-----END [^-]+-----")
 _CERTIFICATES: Final = frozenset({b"CERTIFICATE", b"X509 CERTIFICATE", b"TRUSTED CERTIFICATE"})
+_ENCRYPTION_HEADERS: Final = re.compile(rb" *Proc-Type: *4,ENCRYPTED +DEK-Info: *(\S+)")
+"""The start of a key that is encrypted in OpenSSL's traditional format (RFC 1421)."""
 _LINE_LENGTH: Final = 64
+_MAX_FILE_BYTES: Final = 16_000_000
+"""Far more than a system's CA bundle."""
 _KEY_MISMATCH_REASONS: Final = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"})
 """OpenSSL's reasons for a mismatched key. It gives the second when the key type differs too."""
 
@@ -55,7 +59,7 @@ class Pem:
     def read(cls, setting: str, path: str | os.PathLike[str]) -> Self:
         """Read a file. Raises ``PemError`` if it is unreadable."""
         try:
-            return cls.parse(setting, os.fspath(path), Path(path).read_bytes())
+            return cls.parse(setting, os.fspath(path), read_limited(path, _MAX_FILE_BYTES))
         except OSError as error:
             raise PemError(setting, f"cannot read {os.fspath(path)}: {error.strerror}") from error
 
@@ -98,6 +102,8 @@ class Pem:
             return self.error(f"must contain a {wanted}; got a {found}")
         if self.data.startswith(b"\x30"):  # an ASN.1 sequence
             return self.error("is binary (DER or PKCS #12); convert it to PEM with openssl")
+        if self.data.lstrip().startswith(b"LS0tLS1C"):  # as a Kubernetes secret stores it
+            return self.error("is PEM in base64; decode it first")
         return self.error(f"contains no PEM {wanted} (a block from -----BEGIN to -----END)")
 
     def check_complete(self) -> None:
@@ -112,26 +118,34 @@ class Pem:
         if position := _first_corrupt(self.certificates):
             raise self.error(f"is corrupt: certificate {position} cannot be decoded")
 
-    def private_key(self) -> bytes:
-        """Return the first private key. Raises ``PemError`` if it is missing or encrypted."""
+    def private_key(self, *, may_be_encrypted: bool = False) -> bytes:
+        """Return the first private key. Raises ``PemError`` if it is missing or unusable."""
         if not self.keys:
             raise self.missing("private key")
-        if b"ENCRYPTED" in self.keys[0]:
+        if is_encrypted(self.keys[0]) and not may_be_encrypted:
             raise self.error("is encrypted, which is not supported; decrypt it with openssl")
         return self.keys[0]
 
 
-def check_key_pair(cert: Pem, key: Pem) -> None:
+def is_encrypted(key: bytes) -> bool:
+    """Return whether a key block needs a password, in either of OpenSSL's formats."""
+    return key.startswith(b"-----BEGIN ENCRYPTED ") or b"\nProc-Type: " in key
+
+
+def check_key_pair(cert: Pem, key: Pem, password: str = "") -> None:
     """Raise ``PemError`` unless the key matches the first certificate of a valid chain."""
     if not cert.certificates and cert.keys and key.certificates and not key.keys:
         raise cert.error(f"contains the key and {key.source} the certificate; swap the two")
     cert.check_certificates()
-    private_key, (first, *others) = key.private_key(), cert.certificates
+    private_key = key.private_key(may_be_encrypted=bool(password))
+    first, *others = cert.certificates
     try:
-        if _key_matches(private_key, first):
+        if _key_matches(private_key, first, password):
             return
-        is_misordered = any(_key_matches(private_key, each) for each in others)
-    except ssl.SSLError as error:
+        is_misordered = any(_key_matches(private_key, each, password) for each in others)
+    except (ssl.SSLError, ValueError) as error:  # ValueError: the password is too long
+        if password:
+            raise key.error("cannot be decrypted; check key_password") from error
         raise key.error(f"is corrupt: the key cannot be decoded ({error})") from error
     except OSError:  # no temporary file can be written, so leave the check to the handshake
         return
@@ -195,8 +209,12 @@ def key_file(secret: bytes) -> Iterator[str]:
 
 
 def _rebuild(label: bytes, body: bytes) -> bytes:
+    lines: list[bytes] = []
+    if headers := _ENCRYPTION_HEADERS.match(body):
+        lines = [b"Proc-Type: 4,ENCRYPTED", b"DEK-Info: " + headers[1], b""]
+        body = body[headers.end() :]
     encoded = body.replace(b" ", b"")
-    lines = [encoded[at : at + _LINE_LENGTH] for at in range(0, len(encoded), _LINE_LENGTH)]
+    lines += [encoded[at : at + _LINE_LENGTH] for at in range(0, len(encoded), _LINE_LENGTH)]
     return b"\n".join([b"-----BEGIN %b-----" % label, *lines, b"-----END %b-----" % label, b""])
 
 
@@ -213,13 +231,13 @@ def _first_corrupt(certificates: tuple[bytes, ...]) -> int:
     return 0
 
 
-def _key_matches(key: bytes, certificate: bytes) -> bool:
+def _key_matches(key: bytes, certificate: bytes, password: str) -> bool:
     """Return whether a key matches a certificate. Raises SSLError if it cannot be decoded."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.set_ciphers("ALL:@SECLEVEL=0")  # the server decides how strong a key has to be
     with key_file(certificate + key) as path:
         try:
-            context.load_cert_chain(path, password="")
+            context.load_cert_chain(path, password=password)
         except ssl.SSLError as error:
             if error.reason in _KEY_MISMATCH_REASONS:
                 return False

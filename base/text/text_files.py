@@ -6,6 +6,9 @@ Notepad writes a byte-order mark (BOM), and Windows PowerShell redirects output 
 from __future__ import annotations
 
 import codecs
+import errno
+import io
+import os
 from typing import Final
 
 _BYTE_ORDER_MARKS: Final = (
@@ -26,6 +29,19 @@ class UndecodableText(ValueError):
     """Bytes that are invalid in their encoding. The message names the line, never its contents."""
 
     __module__ = "etcd_pinwheel.text_files"  # so that 1.0.0 can unpickle it
+
+
+def read_limited(path: str | os.PathLike[str], max_bytes: int) -> bytes:
+    """Read a file that should be small. Raises OSError, also if it exceeds the limit.
+
+    A snapshot that was named by mistake is not read at all, and a device is not read to its end.
+    """
+    with io.open(path, "rb") as file:  # noqa: UP020, the built-in name is gone during shutdown
+        if os.fstat(file.fileno()).st_size <= max_bytes:
+            data = file.read(max_bytes + 1)
+            if len(data) <= max_bytes:
+                return data
+    raise OSError(errno.EFBIG, f"the file exceeds the limit of {max_bytes:,} bytes")
 
 
 def decode_text(data: bytes, encoding: str | None = None) -> str:

@@ -25,7 +25,8 @@ _CLUSTER_SETTINGS: Final = frozenset(
     {
         *("endpoints", "discovery_srv", "discovery_srv_name", "srv_resolver", "sync_interval"),
         *("username", "password", "password_file", "password_provider", "token"),
-        *("ca", "cert", "key", "server_name", "proxy", "zone", "cluster_id", "namespace"),
+        *("ca", "cert", "key", "key_password", "server_name"),
+        *("proxy", "zone", "cluster_id", "namespace"),
     }
 )
 """Settings that describe the user's cluster. The benchmark connects only to its own."""

@@ -118,6 +118,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "ca": _optional_string,
     "cert": _optional_string,
     "key": _optional_string,
+    "key_password": _optional_string,
     "server_name": _optional_string,
     "keepalive_time": _optional_duration,
     "keepalive_timeout": parse_duration,

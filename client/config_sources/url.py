@@ -19,6 +19,7 @@ _TLS_SETTINGS: Final = ("ca", "cert", "key", "server_name")
 _NOT_PARAMETERS: Final = {
     "endpoints": "list the hosts after etcd://",
     "discovery_srv": "use it instead of a URL",
+    "key_password": "pass it as an argument, or set ETCD_PINWHEEL_KEY_PASSWORD",
     "password": "write etcd://user:password@host",
 }
 
@@ -40,8 +41,9 @@ def parse_url(url: str) -> Source:
         example = "etcd://a:2379,b:2379?timeout=3"
         raise ConfigError("endpoints", f"a connection URL has one scheme and no path: {example}")
     credentials, _, hosts = authority.rpartition("@")
-    if "password=" in f"{hosts}?{query}".lower():  # anywhere, in case a separator is mistyped
-        raise ConfigError("password", "is not a URL parameter; write etcd://user:password@host")
+    for name in ("key_password", "password"):
+        if f"{name}=" in f"{hosts}?{query}".lower():  # anywhere, in case a separator is mistyped
+            raise ConfigError(name, f"is not a URL parameter; {_NOT_PARAMETERS[name]}")
     settings = _parameters(query)
     is_secure = scheme.lower() == "etcds"
     for name in _TLS_SETTINGS:

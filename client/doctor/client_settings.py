@@ -8,6 +8,7 @@ from itertools import combinations
 from typing import Any, Final
 
 from ..config import SECRET_SETTINGS, Config
+from ..paths import is_pem_text
 from .findings import CERTIFICATE_DAYS, Finding, left, note, problem, warning
 from .observations import Observations
 from .text import Text
@@ -64,7 +65,7 @@ def contradictions(sources: Sequence[tuple[str, Mapping[str, Any]]]) -> Iterator
 def _format_value(value: Any) -> str:
     if isinstance(value, tuple):
         return ",".join(str(getattr(each, "url", each)) for each in value)
-    return str(value)
+    return "<PEM>" if is_pem_text(value) else str(value)
 
 
 def _endpoints(seen: Observations) -> Iterator[Finding]:

@@ -223,6 +223,7 @@ class Examination:
             ca=self._config.ca,
             cert=self._config.cert,
             key=self._config.key,
+            key_password=self._config.key_password,
             server_name=self._config.server_name,
             proxy=self._config.proxy,
             timeout=self._config.connect_timeout,

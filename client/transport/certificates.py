@@ -1,4 +1,4 @@
-"""Loading and validation of the client's PEM files.
+"""Loading and validation of the client's certificates and keys.
 
 Validating before the first connection lets the error name the file. Otherwise every handshake would
 fail with a message that does not.
@@ -6,11 +6,18 @@ fail with a message that does not.
 
 from __future__ import annotations
 
+import ssl
 from dataclasses import dataclass, field
+from typing import Final
 
-from ...base.text.pem_files import Pem, PemError, check_key_pair
-from ..endpoints import PathLike, Tls
+from ...base.extras import install
+from ...base.text.pem_files import Pem, PemError, check_key_pair, is_encrypted, key_file
+from ..endpoints import Tls
 from ..errors import ConfigError
+from ..paths import PathLike, is_pem_text
+
+_WEAK: Final = ("KEY_TOO_SMALL", "MD_TOO_WEAK")
+"""The ends of OpenSSL's reasons for a certificate below its security level."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,27 +27,67 @@ class Certificates:
     ca: bytes | None
     cert: bytes | None
     key: bytes | None = field(repr=False)
+    key_password: str = field(default="", repr=False)
+    """Empty unless the key is encrypted."""
+
+    def load_key_pair(self, context: ssl.SSLContext) -> None:
+        """Make a context present the client certificate, if there is one. Raises ConfigError."""
+        if self.cert is None or self.key is None:
+            return
+        try:
+            with key_file(self.cert + self.key) as path:
+                context.load_cert_chain(path, password=self.key_password)
+        except OSError as error:
+            reason = getattr(error, "reason", None) or ""
+            if not reason.endswith(_WEAK):
+                raise ConfigError("cert", f"cannot be loaded with its key: {error}") from error
+            fix = "issue one with an EC key or an RSA key of 2048 bits, signed with SHA-256"
+            raise ConfigError("cert", f"is too weak for OpenSSL ({reason}); {fix}") from error
+
+    def decrypted_key(self) -> bytes | None:
+        """Return the key for grpcio, which takes no password. Raises ConfigError."""
+        if self.key is None or not self.key_password:
+            return self.key
+        try:
+            from cryptography.exceptions import UnsupportedAlgorithm
+            from cryptography.hazmat.primitives import serialization
+        except ImportError as error:
+            problem = f"requires cryptography with the grpcio transport: {install('keys')}"
+            raise ConfigError("key_password", problem) from error
+        try:
+            key = serialization.load_pem_private_key(self.key, self.key_password.encode())
+        except (ValueError, UnsupportedAlgorithm) as error:
+            raise ConfigError("key", f"cannot be decrypted: {error}") from error
+        return key.private_bytes(
+            serialization.Encoding.PEM,
+            serialization.PrivateFormat.PKCS8,
+            serialization.NoEncryption(),
+        )
 
 
 def read_certificates(tls: Tls) -> Certificates:
     """Read and validate the current contents of the certificate files.
 
     Raises:
-        ConfigError: A file is unreadable, is not PEM or has the wrong contents, or the key is
-            encrypted or does not match the certificate. The error names the setting and the file.
+        ConfigError: A file is unreadable, is not PEM or has the wrong contents, or the key cannot
+            be decrypted or does not match. The error names the setting and the file.
     """
+    password = ""
     try:
         ca, cert, key = _read("ca", tls.ca), _read("cert", tls.cert), _read("key", tls.key)
         if ca is not None:
             ca.check_certificates()
         if cert is not None and key is not None:
-            check_key_pair(cert, key)
+            if key.keys and is_encrypted(key.keys[0]) and not (password := tls.key_password or ""):
+                raise key.error("is encrypted; set key_password")
+            check_key_pair(cert, key, password)
     except PemError as error:
         raise ConfigError(error.setting, error.problem) from error.__cause__
     return Certificates(
         ca=None if ca is None else b"".join(ca.certificates),
         cert=None if cert is None else b"".join(cert.certificates),
         key=None if key is None else key.keys[0],
+        key_password=password,
     )
 
 
@@ -49,11 +96,13 @@ def _read(setting: str, source: PathLike | bytes | None) -> Pem | None:
         return None
     if isinstance(source, bytes):
         return Pem.parse(setting, "the bytes value", source)
-    if isinstance(source, str) and "-----BEGIN " in source:  # a key must not appear in an error
-        raise ConfigError(setting, "PEM data must be passed as bytes; a str is treated as a path")
+    if isinstance(source, str) and is_pem_text(source):
+        # A one-line variable, as in Docker's --env-file, spells out its line breaks
+        text = source.replace("\\r", "\r").replace("\\n", "\n")
+        return Pem.parse(setting, "the text", text.encode(errors="replace"))
     try:
         return Pem.read(setting, source)
     except PemError:
         raise
     except (TypeError, ValueError) as error:
-        raise ConfigError(setting, f"must be a path or bytes: {error}") from error
+        raise ConfigError(setting, f"must be a path, PEM text or bytes: {error}") from error

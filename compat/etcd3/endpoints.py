@@ -76,7 +76,7 @@ class Endpoint:
             return endpoints.Endpoint(url)
         tls = _tls_of(self.credentials)
         name = self.options.get(_NAME_OVERRIDE, tls.server_name)
-        return endpoints.Endpoint(url, Tls(tls.ca, tls.cert, tls.key, name))
+        return endpoints.Endpoint(url, Tls(tls.ca, tls.cert, tls.key, name, tls.key_password))
 
     @cached_property
     def channel(self) -> grpc.Channel:

@@ -177,7 +177,7 @@ def _name_of_unix(endpoint: Endpoint) -> str | None:
 def credentials_of(tls: Tls) -> grpc.ChannelCredentials:
     """Convert TLS settings to grpcio channel credentials. Raises ConfigError."""
     pems = read_certificates(tls)
-    return grpc.ssl_channel_credentials(pems.ca, pems.key, pems.cert)
+    return grpc.ssl_channel_credentials(pems.ca, pems.decrypted_key(), pems.cert)
 
 
 _MAKERS: Final = {

@@ -11,6 +11,8 @@ from ....protos.rpc import Rpc
 from ...channel.connection import MAX_RESPONSE_BYTES, EarlyRequest
 from ...config import Config
 from ...endpoints import Endpoint, resolved_socket, tls_name
+from ...errors import ConfigError
+from ...paths import full_path
 from ...runtime.addresses import Address
 from .request_heads import RequestHeads
 
@@ -78,7 +80,7 @@ class ConnectionSetup(NamedTuple):
 
 
 def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
-    """Return the setup for an endpoint. Raises ConfigError when a certificate cannot be read."""
+    """Return the setup for an endpoint. Raises ConfigError if TLS cannot be set up."""
     tls = config.tls_of(endpoint)
     if tls is not None:
         environment.reject_in_simulation("TLS", "test it with LocalCluster(tls=True)")
@@ -112,7 +114,6 @@ _ROOTS_VARIABLE: Final = "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"
 def _context(files: TlsFiles) -> ssl.SSLContext:
     import ssl
 
-    from ....base.text.pem_files import key_file, trust
     from ..certificates import read_certificates
     from . import tls as _  # noqa: F401, so that no connection has to import it
 
@@ -122,18 +123,32 @@ def _context(files: TlsFiles) -> ssl.SSLContext:
     context.set_alpn_protocols(["h2"])
     # As in grpcio, an intermediate CA can be trusted without its root
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    if pems.ca is not None:
-        trust(context, pems.ca)
-    elif variable := os.environ.get(_ROOTS_VARIABLE):
-        context.load_verify_locations(variable)
-    else:
-        context.load_default_certs()
-        for authorities in _grpcio_ca_bundles():
-            context.load_verify_locations(authorities)
-    if pems.cert is not None and pems.key is not None:
-        with key_file(pems.cert + pems.key) as path:
-            context.load_cert_chain(path)
+    _load_authorities(context, pems.ca)
+    pems.load_key_pair(context)
+    if (name := files.server_name) is not None:
+        try:
+            context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname=tls_name(name))
+        except (ValueError, TypeError, OSError) as error:
+            raise ConfigError("server_name", f"must be a host name; got {name!r}") from error
     return context
+
+
+def _load_authorities(context: ssl.SSLContext, ca: bytes | None) -> None:
+    from ....base.text.pem_files import trust
+
+    variable = os.environ.get(_ROOTS_VARIABLE) if ca is None else None
+    try:
+        if ca is not None:
+            trust(context, ca)
+        elif variable:
+            context.load_verify_locations(variable)
+        else:
+            context.load_default_certs()
+            for authorities in _grpcio_ca_bundles():
+                context.load_verify_locations(authorities)
+    except OSError as error:
+        setting, what = (_ROOTS_VARIABLE, full_path(variable)) if variable else ("ca", "the CAs")
+        raise ConfigError(setting, f"cannot load {what}: {error.strerror}") from error
 
 
 def _grpcio_ca_bundles() -> Iterable[str]:

@@ -265,11 +265,11 @@ def test_no_output_shows_the_private_key(api: Any, tmp_path: Path) -> None:
     line = key.decode().splitlines()[1]
     for thing in (client, client.config, endpoint, endpoint.tls, client.config.endpoints):
         assert line not in repr(thing)
-    with pytest.raises(ConfigError, match="PEM data must be passed as bytes") as caught:
-        api(["https://b"], cert=cert, key=key.decode())
-    assert caught.value.field == "key"
-    assert line not in str(caught.value)
-    assert caught.value.__context__ is None
+    for both in (cert + key, (cert + key).decode()):
+        settings = {"ca": both, "cert": both, "key": both, "key_password": "sesame"}
+        config = api([Endpoint("https://a", Tls(**settings)), "https://b"], **settings).config
+        assert line not in repr(config)
+        assert "sesame" not in repr(config)
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,11 @@ from typing import Any
 
 import pytest
 import uvloop
+from cryptography.hazmat.primitives.serialization import (
+    BestAvailableEncryption,
+    Encoding,
+    PrivateFormat,
+)
 
 from etcd_pinwheel import Client, NotSent
 from etcd_pinwheel.server_stub.local import LocalMember
@@ -116,6 +121,11 @@ def test_a_rejected_client_certificate_is_reported_as_the_cause(
         assert "no reason known" not in caught.value.reasons[url]
         own_files = {"cert": mine.certificate_file, "key": mine.key_file}
         connect([url], ca=ca, **own_files).put("k", "v", timeout=WAIT_SECONDS)
+        locked = mine.key.private_bytes(
+            Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(b"sesame")
+        )
+        texts = {"ca": ca.read_text(), "cert": mine.pems[1].decode(), "key": locked.decode()}
+        connect([url], **texts, key_password="sesame").put("k", "v", timeout=WAIT_SECONDS)
 
 
 @pytest.mark.process

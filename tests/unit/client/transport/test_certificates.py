@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+import base64
 import os
 import ssl
+import sys
 import tempfile
+import traceback
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
 from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import rsa
 
 from etcd_pinwheel import AsyncClient, Client, ConfigError, Endpoint, Tls
 from etcd_pinwheel.client.transport.certificates import read_certificates
 from tests.support.certificates import PEM_FORMS, sign
+from tests.support.plugins.skips import not_applicable
 
 
 @pytest.fixture(scope="module")
@@ -72,17 +77,101 @@ def test_a_file_that_is_not_pem_is_rejected(files: Path) -> None:
             read_certificates(Tls(ca=given))
 
 
-@pytest.mark.parametrize("form", ["PKCS8", "TraditionalOpenSSL"])
-def test_an_encrypted_key(files: Path, form: str) -> None:
+def encrypted_key(files, form):
     key = serialization.load_pem_private_key((files / "mine.key").read_bytes(), None)
-    encrypted = key.private_bytes(
+    return key.private_bytes(
         serialization.Encoding.PEM,
         getattr(serialization.PrivateFormat, form),
-        serialization.BestAvailableEncryption(b"x"),
+        serialization.BestAvailableEncryption("sésame".encode()),
     )
-    (files / "locked.key").write_bytes(encrypted)
-    with pytest.raises(ConfigError, match=r"key: .*locked\.key is encrypted"):
-        read_certificates(Tls(cert=files / "mine.pem", key=files / "locked.key"))
+
+
+@pytest.mark.parametrize("form", ["PKCS8", "TraditionalOpenSSL"])
+@pytest.mark.parametrize("written", [bytes, *PEM_FORMS.values()], ids=["clean", *PEM_FORMS])
+def test_an_encrypted_key_is_decrypted_for_both_transports(files, form, written):
+    key = written(encrypted_key(files, form))
+    read = read_certificates(Tls(cert=files / "mine.pem", key=key, key_password="sésame"))
+    read.load_key_pair(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    assert read.decrypted_key() == (files / "mine.key").read_bytes()
+
+
+@pytest.mark.parametrize("form", ["PKCS8", "TraditionalOpenSSL"])
+@pytest.mark.parametrize(
+    ("password", "problem"),
+    [
+        (None, "is encrypted; set key_password"),
+        ("hunter2", "cannot be decrypted; check key_password"),
+        ("hunter2" * 1000, "cannot be decrypted; check key_password"),
+    ],
+    ids=["none", "wrong", "long"],
+)
+def test_an_encrypted_key_needs_its_password(files, form, password, problem):
+    (files / "locked.key").write_bytes(encrypted_key(files, form))
+    with pytest.raises(ConfigError, match=rf"^key: .*locked\.key {problem}$"):
+        Client("10.0.0.1", cert=files / "mine.pem", key=files / "locked.key", key_password=password)
+
+
+def test_the_clients_key_password_serves_every_key_and_does_not_enable_tls(files, monkeypatch):
+    monkeypatch.setenv("ETCD_PINWHEEL_KEY_PASSWORD", "sésame")
+    locked = Tls(cert=files / "mine.pem", key=encrypted_key(files, "PKCS8"))
+    plain = Tls(cert=files / "mine.pem", key=files / "mine.key")
+    client = Client([Endpoint("a", locked), Endpoint("b", plain), "c"])
+    assert [each.secure for each in client.config.endpoints] == [True, True, False]
+
+
+def test_only_grpcio_needs_cryptography_for_an_encrypted_key(files, monkeypatch):
+    tls = Tls(cert=files / "mine.pem", key=encrypted_key(files, "PKCS8"), key_password="sésame")
+    monkeypatch.setitem(sys.modules, "cryptography.exceptions", None)
+    read_certificates(tls).load_key_pair(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    with pytest.raises(ConfigError, match=r"^key_password: requires cryptography .* install "):
+        Client([Endpoint("a", tls)], transport="grpcio")
+
+
+@pytest.mark.parametrize("line_end", ["\n", "\r\n", " ", "\\n", "\\r\\n"])
+def test_variables_may_hold_pem_text(files, monkeypatch, line_end):
+    paths = {"ca": files / "authority.pem", "cert": files / "mine.pem", "key": files / "mine.key"}
+    for name, path in paths.items():
+        text = path.read_text().replace("\n", line_end)
+        monkeypatch.setenv(f"ETCD_PINWHEEL_{name.upper()}", text)
+    config = Client("10.0.0.1").config
+    assert read_certificates(config.tls_of(config.endpoints[0])) == read_certificates(Tls(**paths))
+
+
+@pytest.mark.parametrize(
+    ("damage", "problem"),
+    [
+        (lambda key: key.partition("\n")[2], "contains no PEM private key"),
+        (lambda key: "".join(key.splitlines()[1:-1]), "contains no PEM private key"),
+        (lambda key: key[:-30], "contains no PEM private key"),
+        (lambda key: base64.b64encode(key.encode()).decode(), "is PEM in base64"),
+    ],
+)
+def test_damaged_key_text_is_not_shown_as_a_path(files, damage, problem):
+    text = damage((files / "mine.key").read_text())
+    with pytest.raises(ConfigError, match=f"^key: the text {problem}") as caught:
+        Client("10.0.0.1", cert=files / "mine.pem", key=text)
+    assert text[40:60] not in "".join(traceback.format_exception(caught.value))
+
+
+@not_applicable(os.name == "nt", "Windows uses grpcio, which has other limits")
+def test_every_failure_of_the_ssl_module_is_a_config_error(files, tmp_path, monkeypatch):
+    def rejected(**settings):
+        with pytest.raises(ConfigError) as caught:
+            Client("https://10.0.0.1", transport="http2", **settings)
+        return str(caught.value)
+
+    weak = sign(tmp_path, "weak", key=rsa.generate_private_key(65537, 1024))
+    assert "cert: is too weak" in rejected(cert=weak.certificate_file, key=weak.key_file)
+    for name in (".example", "a..b", "a\0b", "x" * 300):
+        assert "server_name: must be a host name" in rejected(server_name=name)
+    assert "exceeds the limit" in rejected(ca="/dev/zero")
+    for roots in (tmp_path / "missing.pem", files / "empty.pem"):
+        monkeypatch.setenv("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", str(roots))
+        assert f"ROOTS_FILE_PATH: cannot load {roots}" in rejected()
+    monkeypatch.delattr(os, "memfd_create", raising=False)
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "nowhere"))
+    mine = {"ca": files / "authority.pem", "cert": files / "mine.pem", "key": files / "mine.key"}
+    assert "cert: cannot be loaded" in rejected(**mine)
 
 
 def test_a_damaged_key_is_not_shown(files: Path) -> None:
