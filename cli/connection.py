@@ -10,7 +10,7 @@ from ..client.config import Config
 from ..client.config_sources.srv import dns_resolver, srv_names
 from ..client.endpoints import Endpoint, Tls, is_connection_url, split_endpoints
 
-_SETTING_BY_FLAG: Final = {
+_PLAIN_SETTING_BY_FLAG: Final = {
     "command_timeout": "timeout",
     "dial_timeout": "connect_timeout",
     "keepalive_timeout": "keepalive_timeout",
@@ -21,13 +21,24 @@ _SETTING_BY_FLAG: Final = {
 }
 _TLS_SETTING_BY_FLAG: Final = {"cacert": "ca", "cert": "cert", "key": "key"}
 
+SETTING_BY_FLAG: Final = {
+    "endpoints": "endpoints",
+    "config": "config",
+    **_TLS_SETTING_BY_FLAG,
+    "user": "username",
+    "password": "password",
+    **_PLAIN_SETTING_BY_FLAG,
+    "keepalive_time": "keepalive_time",
+}
+"""Each flag that has a client setting."""
+
 MIN_KEEPALIVE_SECONDS: Final = 10.0
 """gRPC raises shorter keepalive intervals to this value, including etcdctl's default of 2 s."""
 
 
 def settings_of(flags: Mapping[str, Any]) -> dict[str, Any]:
     """Return the client settings for the given flags."""
-    settings = _renamed(flags, _SETTING_BY_FLAG)
+    settings = _renamed(flags, _PLAIN_SETTING_BY_FLAG)
     if (seconds := flags.get("keepalive_time")) is not None:
         settings["keepalive_time"] = max(seconds, MIN_KEEPALIVE_SECONDS) if seconds else None
     tls = _renamed(flags, _TLS_SETTING_BY_FLAG)

@@ -193,6 +193,7 @@ def _output_options() -> list[click.Option]:
 
 _SET_TO_FALSE: Final = "etcd_pinwheel.set_to_false"
 _TYPED: Final = "etcd_pinwheel.typed"
+_FROM_VARIABLES: Final = "etcd_pinwheel.from_variables"
 _OVERRIDES: Final = {
     "user": "auth_jwt_token",
     "password": "auth_jwt_token",
@@ -220,7 +221,14 @@ class GoFlags(click.Command):
         options = [each for each in self.get_params(ctx) if isinstance(each, click.Option)]
         is_group = isinstance(self, click.Group)
         translated, false_flags = to_click_syntax(args, options, stops_at_command=is_group)
-        rest = super().parse_args(ctx, translated)
+        try:
+            rest = super().parse_args(ctx, translated)
+        except click.BadParameter as error:
+            if isinstance(option := error.param, click.Option) and option in _CONNECTION:
+                source = ctx.get_parameter_source(option.name or "")
+                if source is ParameterSource.ENVIRONMENT:
+                    error.param_hint = str(option.envvar)
+            raise
         for name in false_flags:
             ctx.params[name] = False
         ctx.meta[_SET_TO_FALSE] = false_flags
@@ -231,19 +239,23 @@ class GoFlags(click.Command):
         """Move the global options from the command's parameters to the session's flags."""
         session_flags: dict[str, Any] = ctx.ensure_object(dict)
         typed: set[str | None] = ctx.meta.setdefault(_TYPED, set())  # shared with parent commands
+        from_variables: set[str | None] = ctx.meta.setdefault(_FROM_VARIABLES, set())
         own = {param.name for param in self.params}
         for name in _CONNECTION_NAMES - own:
             value = ctx.params.pop(name, None)
             source = ctx.get_parameter_source(name or "")
             if name in false_flags or source is ParameterSource.COMMANDLINE:
                 session_flags[name or ""] = value
+                from_variables.discard(name)
                 if value:  # a script may pass an unset variable
                     typed.add(name)
-            elif source is ParameterSource.ENVIRONMENT:
-                session_flags.setdefault(name or "", value)
+            elif source is ParameterSource.ENVIRONMENT and name not in session_flags:
+                session_flags[name or ""] = value
+                from_variables.add(name)
         for name, other in _OVERRIDES.items():
             if name in typed and other not in typed:
                 session_flags.pop(other, None)
+                from_variables.discard(other)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the command's own options, and refer to ``pinwheel options`` for the others."""
@@ -276,6 +288,12 @@ def connection_flags_in(context: click.Context) -> list[str]:
 def typed_connection_flags(context: click.Context) -> set[str]:
     """Return the parameter names of the global options typed before or after any command."""
     return set(context.meta.get(_TYPED, ()))
+
+
+def flag_variables(context: click.Context) -> dict[str, str]:
+    """Return the ``ETCDCTL_*`` variables that take effect, by the parameter name of their flag."""
+    used = context.meta.get(_FROM_VARIABLES, ())
+    return {str(each.name): str(each.envvar) for each in _CONNECTION if each.name in used}
 
 
 def to_click_syntax(

@@ -11,11 +11,13 @@ from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 import click
 
-from ..client.config import Config, resolve_config
+from ..client.config import Config, Resolved, resolve, resolve_config
+from ..client.config_sources.precedence import citing
+from ..client.config_sources.source import Source
 from ..client.sync.client import Client
 from . import passwords
-from .connection import settings_of, with_secure_discovery, with_tls
-from .flags import is_etcdctl
+from .connection import SETTING_BY_FLAG, settings_of, with_secure_discovery, with_tls
+from .flags import flag_variables, is_etcdctl
 from .limits import RequestSizeLimit
 from .local_policy import allow_local_import
 from .output.logs import enable_debug_logs, escaping_last_resort
@@ -29,8 +31,16 @@ R = TypeVar("R")
 class Session:
     """The client and the output of one command. The client is created on first use."""
 
-    def __init__(self, flags: Mapping[str, Any], *, decorate: bool = True) -> None:
+    def __init__(
+        self,
+        flags: Mapping[str, Any],
+        *,
+        decorate: bool = True,
+        variables: Mapping[str, str] | None = None,
+    ) -> None:
         self.flags = flags
+        self.variables = variables or {}
+        """The ``ETCDCTL_*`` variable of each flag that comes from one."""
         self.out = Output(
             flags.get("write_out") or "simple",
             as_hex=bool(flags.get("hex")),
@@ -42,10 +52,21 @@ class Session:
     @cached_property
     def _arguments(self) -> dict[str, Any]:
         """The client arguments that the flags specify. This may prompt for a password."""
-        arguments = settings_of(self.flags)
+        with citing([Source({}, origin=self._origin)]):
+            arguments = settings_of(self.flags)
         if "token" not in arguments and (user := self.flags.get("user")):
             arguments |= passwords.credentials(user, self.flags.get("password"), "Password")
         return arguments
+
+    def _origin(self, setting: str) -> str:
+        """Return the variable that a setting comes from, for an error message."""
+        variables = {SETTING_BY_FLAG.get(flag): name for flag, name in self.variables.items()}
+        return f"from {variables[setting]}" if setting in variables else ""
+
+    @cached_property
+    def _resolved(self) -> Resolved:
+        given = Source(self._arguments, origin=self._origin)
+        return resolve(None, given, file=self.flags.get("config"))
 
     def config_with_balancer(self, balancer: str) -> Config:
         """Return the client configuration with another balancer and that balancer's options."""
@@ -59,7 +80,7 @@ class Session:
     @cached_property
     def config(self) -> Config:
         """The client configuration from flags, ``ETCDCTL_*``, ``ETCD_PINWHEEL_*`` and a file."""
-        config = resolve_config(file=self.flags.get("config"), arguments=self._arguments)
+        config = self._resolved.config
         allow_local_import(config.balancer)
         config = with_tls(config, self.flags)
         if self.flags.get("insecure_discovery") is False:
@@ -80,7 +101,8 @@ class Session:
         """Return a client for other endpoints of this cluster, with the request size limit."""
         if max_bytes := self.flags.get("max_request_bytes"):
             config = replace(config, interceptors=[RequestSizeLimit(max_bytes)])
-        return self.client(config)
+        with self._resolved.citing():
+            return self.client(config)
 
     def client(self, config: Config) -> Client:
         """Return a client for any cluster. It is closed when the command ends."""
@@ -109,9 +131,10 @@ def with_session(command: Callable[Concatenate[Session, P], R]) -> Callable[P, R
     """Decorate a command so that it receives a session as its first argument."""
 
     def run(*args: P.args, **kwargs: P.kwargs) -> R:
-        flags = click.get_current_context().ensure_object(dict)
+        context = click.get_current_context()
+        flags, variables = context.ensure_object(dict), flag_variables(context)
         # Scripts also parse etcdctl's output on a terminal, as with `kubectl exec -it`.
-        with Session(flags, decorate=not is_etcdctl()) as session:
+        with Session(flags, decorate=not is_etcdctl(), variables=variables) as session:
             return command(session, *args, **kwargs)
 
     return update_wrapper(run, command)

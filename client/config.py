@@ -6,7 +6,7 @@ import math
 import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field, fields, replace
 from numbers import Number
 from typing import (
@@ -14,6 +14,7 @@ from typing import (
     Any,
     Final,
     Literal,
+    NamedTuple,
     SupportsInt,
     TypeAlias,
     TypedDict,
@@ -23,7 +24,14 @@ from typing import (
 )
 
 from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_async, is_text, is_token
-from .config_sources.precedence import PASSWORD_SETTINGS, collect, merge
+from .config_sources.precedence import (
+    PASSWORD_SETTINGS,
+    citing,
+    collect,
+    expand_url,
+    merge,
+    warn_of_empty_file,
+)
 from .config_sources.schema import (
     DEFAULT_POLICY,
     DURATIONS,
@@ -427,6 +435,7 @@ class Settings(TypedDict, total=False):
     tracing: bool | TracerProvider
 
 
+_TLS_NAMES: Final = tuple(each.name for each in fields(Tls))
 _SWITCHES: Final = {"metrics": "register", "tracing": "get_tracer"}
 """Settings that are on or off, or an object with this method."""
 
@@ -443,13 +452,41 @@ def resolve_config(
     Arguments override a ``config`` mapping, which overrides the environment, which overrides the
     file. A Config object is complete, so only arguments override it.
     """
-    given = Source(arguments or {})
+    return resolve(config, Source(arguments or {}), file=file, environ=environ).config
+
+
+class Resolved(NamedTuple):
+    """A Config, and the sources that it came from in ascending order of precedence."""
+
+    config: Config
+    sources: Sequence[Source]
+
+    def citing(self) -> AbstractContextManager[None]:
+        """Name a setting's source in the errors that only creating a client reveals."""
+        own = [each.tls for each in self.config.endpoints if each.tls is not None]
+        # An error about these may concern either the client's settings or an endpoint's
+        return citing(self.sources, ignored=_TLS_NAMES if own and self.config.has_tls else ())
+
+
+def resolve(
+    config: Config | Mapping[str, Any] | PathLike | None,
+    given: Source,
+    *,
+    file: PathLike | None = None,
+    environ: Mapping[str, str] | None = None,
+) -> Resolved:
+    """Combine the sources like :func:`resolve_config`, and keep them for later errors."""
     check_names("argument", given.settings)
     if isinstance(config, Config):
-        policy = Source({"balancer": config.balancer, "balancer_options": config.balancer_options})
-        return replace(config, **merge([policy, given]))
-    sources = collect(config, file, os.environ if environ is None else environ)
-    return Config(**merge([*sources, given]))
+        lower = [Source({"balancer": config.balancer, "balancer_options": config.balancer_options})]
+    else:
+        lower = collect(config, file, os.environ if environ is None else environ)
+    sources = expand_url([*lower, given])
+    with citing(sources):
+        settings = merge(sources)
+        merged = replace(config, **settings) if isinstance(config, Config) else Config(**settings)
+    warn_of_empty_file(sources, Config.endpoints[0].target)
+    return Resolved(merged, sources)
 
 
 def _seconds(name: str, value: Any) -> float | None:
@@ -525,6 +562,7 @@ def _check_channel_arguments(options: Mapping[Any, Any]) -> None:
             raise ConfigError("grpc_options", f"each name must be a string; got {name!r}")
         number = isinstance(value, Number) and not isinstance(value, int)  # not a pointer
         if number or not isinstance(value, str | bytes | SupportsInt):
-            raise ConfigError("grpc_options", f"{name!r} must be an int or a str; got {value!r}")
+            problem = f"{name!r} must be an int or a str; got {type(value).__name__}"
+            raise ConfigError("grpc_options", problem)
         if isinstance(value, int) and not -(2**31) <= value < 2**31:
             raise ConfigError("grpc_options", f"{name!r}: {value} is too large")

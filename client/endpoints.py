@@ -225,6 +225,11 @@ def reject_credentials(field: str, endpoint: str) -> None:
         raise ConfigError(field, f"an endpoint cannot contain credentials; {fix}")
 
 
+def is_plain_name(name: object) -> bool:
+    """Return whether an unknown name is a single word, and not a name joined with its value."""
+    return isinstance(name, str) and re.fullmatch(r"[\w-]{1,40}", name) is not None
+
+
 def _redacted(value: object) -> str:
     """Return a value's repr, or only its type if it may be a URL object with a password."""
     text = repr(value)
@@ -298,10 +303,10 @@ def _from_mapping(given: Mapping[str, Any]) -> Endpoint:
     if not isinstance(url, str):
         raise ConfigError("url", "must have a url string, such as https://10.0.0.1:2379")
     known = {"zone", "labels", *(field.name for field in fields(Tls))}
-    for name in settings:
+    for name, value in settings.items():
         if name not in known:
             problem = f"no such endpoint setting; valid settings: url, {', '.join(sorted(known))}"
-            raise ConfigError(name, problem)
+            raise ConfigError(name if is_plain_name(name) and value is not None else "url", problem)
     zone, labels = settings.pop("zone", None), settings.pop("labels", {})
     return Endpoint(url, Tls(**settings) if settings else None, zone=zone, labels=labels)
 

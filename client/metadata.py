@@ -65,9 +65,11 @@ def _size(name: str, value: MetadataValue) -> int:
 
 def _check_name(name: object) -> str:
     if not isinstance(name, str) or not _NAME.fullmatch(name):
-        raise InvalidArgument(
-            f"a metadata name must consist of ASCII letters, digits, '-', '_' and '.'; got {name!r}"
-        )
+        rule = "a metadata name must consist of ASCII letters, digits, '-', '_' and '.'"
+        shown = repr(name)
+        if isinstance(name, str) and (joined := re.match(r"[\w.-]+[:=\s](?=.)", name)):
+            shown = f"one that starts with {joined[0]!r}"  # the rest may be a credential
+        raise InvalidArgument(f"{rule}; got {shown}")
     name = name.lower()
     if name in _RESERVED or name.startswith("grpc-"):
         raise InvalidArgument(f"the metadata name {name!r} is reserved by gRPC or HTTP/2")

@@ -18,7 +18,8 @@ from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
 from ..arguments import Duration, seconds
 from ..channel.endpoint_view import EndpointView, HeldWrites
-from ..config import Config, Settings, resolve_config, with_full_paths
+from ..config import Config, Settings, resolve, with_full_paths
+from ..config_sources.source import Source
 from ..endpoints import Endpoint, EndpointLike, PathLike, active_isolation
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike
@@ -84,13 +85,15 @@ class AsyncClient(AsyncNamespace):
         arguments: dict[str, Any] = dict(settings)
         if endpoints is not None:
             arguments["endpoints"] = endpoints
-        self.config = resolve_config(config, arguments=arguments)
+        resolved = resolve(config, Source(arguments))
+        self.config = resolved.config
         """The client's settings. A view shows those of its client."""
         if active := active_isolation():
             from ..redirection import redirect
 
             self.config = redirect(self.config, active)
-        core, prefix = AsyncCore.of(with_full_paths(self.config)), self.config.namespace
+        with resolved.citing():
+            core, prefix = AsyncCore.of(with_full_paths(self.config)), self.config.namespace
         core.shared.client, core.shared.load_unary = weakref.ref(self), lazy.load_unary
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)

@@ -4,19 +4,23 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
+from functools import reduce
 from io import StringIO
+from operator import getitem
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from ...base.extras import install
 from ...base.text.nesting import TooDeep, check_depth, parse_toml
-from ...base.text.text_files import UndecodableText, decode_text, paste_hint
+from ...base.text.text_files import UndecodableText, decode_text, paste_hint, read_limited
 from ..errors import ConfigError
+from ..formats.limits import MAX_FILE_BYTES
 from ..formats.suffixes import format_of
 from ..paths import full_path
 
 _SYNTAXES: Final = {"yaml": "YAML", "json": "JSON", "jsonc": "JSON"}
 _OTHER_SUFFIX: Final = "; for YAML or JSON, the name must end in .yaml or .json"
+_MAX_REPARSED_CHARACTERS: Final = 200_000
 _VARIABLE: Final = re.compile(r"^(export +)?[A-Z][A-Z\d_]* *=", re.MULTILINE)
 _ENV_ADVICE: Final = (
     "is a .env file; load its ETCD_PINWHEEL_ variables into the environment instead, for example "
@@ -24,12 +28,38 @@ _ENV_ADVICE: Final = (
 )
 
 
+class Document(NamedTuple):
+    """A parsed file."""
+
+    name: str
+    text: str
+    syntax: str
+    values: dict[str, Any]
+
+    def line_of(self, *path: str) -> int | None:
+        """Return the line that defines a key, given the keys that lead to it.
+
+        The parsers report no positions. So each place that has the key's text is renamed in turn,
+        until the parser finds the new name in the right table.
+        """
+        *tables, key = path
+        places = [each.start() for each in re.finditer(rf"(?<![\w-]){re.escape(key)}", self.text)]
+        for at in places[: 1 + _MAX_REPARSED_CHARACTERS // (len(self.text) + 1)]:
+            with suppress(ConfigError, LookupError, TypeError):
+                if len(places) > 1:
+                    text = f"{self.text[:at]}renamed-{self.text[at:]}"
+                    values = _parse(self.name, text, self.syntax).values
+                    reduce(getitem, (*tables, f"renamed-{key}"), values)
+                return self.text.count("\n", 0, at) + 1
+        return None
+
+
 def load_toml(name: str) -> dict[str, Any]:
     """Parse a TOML file. Raises ConfigError."""
-    return _parse(name, _read(name), "TOML")
+    return _parse(name, _read(name), "TOML").values
 
 
-def load_document(name: str) -> dict[str, Any]:
+def load_document(name: str) -> Document:
     """Parse a TOML file, or else a YAML or JSON file with such a name. Raises ConfigError.
 
     TOML may have any name. This is unambiguous, because no YAML or JSON mapping is valid TOML.
@@ -48,7 +78,7 @@ def _read(name: str) -> str:
     path = name
     try:
         path = full_path(name)
-        text = decode_text(Path(path).read_bytes())
+        text = decode_text(read_limited(path, MAX_FILE_BYTES))
     except OSError as error:
         where = "" if path == name else f" ({path})"
         raise ConfigError(name, f"cannot be read: {error.strerror}{where}") from error
@@ -59,7 +89,7 @@ def _read(name: str) -> str:
     return StringIO(text, newline=None).read()  # normalizes line endings
 
 
-def _parse(name: str, text: str, syntax: str, advice: str = "") -> dict[str, Any]:
+def _parse(name: str, text: str, syntax: str, advice: str = "") -> Document:
     try:
         document = {"TOML": parse_toml, "YAML": _parse_yaml, "JSON": _parse_json}[syntax](text)
         repr(document)  # fails for a hexadecimal integer that is too long for an error message
@@ -73,7 +103,8 @@ def _parse(name: str, text: str, syntax: str, advice: str = "") -> dict[str, Any
         raise ConfigError(name, problem) from (None if syntax == "YAML" else error)
     if not isinstance(document, dict):
         raise ConfigError(name, f"must be a mapping of settings; got {type(document).__name__}")
-    return {str(key): value for key, value in document.items()}  # YAML has keys of any type
+    values = {str(key): value for key, value in document.items()}  # YAML has keys of any type
+    return Document(name, text, syntax, values)
 
 
 def _parse_json(text: str) -> Any:

@@ -14,7 +14,7 @@ from ..balancing import BUILT_IN
 from ..endpoints import PathLike, parse_endpoints
 from ..errors import ConfigError
 from .documents import load_document
-from .schema import NAMES, POLICY_TABLES, check_names, check_table
+from .schema import NAMES, POLICY_TABLES, check_table
 from .source import Source
 
 _TABLE: Final = "etcd_pinwheel"
@@ -36,16 +36,31 @@ def read_file(path: PathLike) -> Source:
     is_url = _URL.search(name) or (_CREDENTIALS.match(name) and not os.path.exists(name))
     if is_url:  # not echoed: it may have a password
         raise ConfigError("config", "must be the path of a file; pass a URL as endpoints")
-    document = load_document(name)
+    parsed = load_document(name)
+    document = parsed.values
     title, settings = _client_table(name, document)
-    check_names(name, settings, allowed=_KEYS, hint=_TABLE)
+
+    def line_of(key: str) -> str:
+        line = parsed.line_of(*filter(None, title.split(".")), str(key))
+        return f"line {line}" if line else f"entry {list(settings).index(key) + 1}"
+
+    for key in settings:
+        if key not in _KEYS:
+            from .suggestions import unknown_setting
+
+            raise unknown_setting(key, settings, (*_KEYS, _TABLE), name, line_of(key))
     problem = (
         f"is at the top level of {name}, but the client's settings are in [{title}]; move it "
         "there, or set it there too if the top-level one is your application's"
     )
     misplaced = _misplaced(document, settings) if title else []
     ambiguous = {key: ConfigError(key, problem) for key in misplaced}
-    return Source(_with_empty_tables(settings), ambiguous=ambiguous)
+    return Source(
+        _with_empty_tables(settings),
+        ambiguous=ambiguous,
+        origin=lambda key: f"{name}, {line_of(key)}" if key in settings else "",
+        empty_file="" if document or name == os.devnull else name,
+    )
 
 
 def _client_table(name: str, document: Mapping[str, Any]) -> tuple[str, Mapping[str, Any]]:

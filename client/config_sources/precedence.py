@@ -7,11 +7,14 @@ startup fast.
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+import warnings
+from collections.abc import Container, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, Final
 
 from ..endpoints import PathLike, is_connection_url
 from ..errors import ConfigError
+from ..runtime.stacklevel import caller_stacklevel
 from .schema import DEFAULT_POLICY, NAMES, POLICY_TABLES, check_names, parse_texts
 from .source import Source
 
@@ -19,6 +22,13 @@ ENVIRONMENT_PREFIX: Final = "ETCD_PINWHEEL_"
 CONFIG_VARIABLE: Final = f"{ENVIRONMENT_PREFIX}CONFIG"
 PASSWORD_SETTINGS: Final = ("password", "password_file", "password_provider")
 """The sources of a password, which exclude each other."""
+
+
+class EmptyConfigWarning(UserWarning):
+    """The configuration file is empty, and no other source has endpoints.
+
+    A failed template or mount leaves such a file, and the client would connect to the local host.
+    """
 
 
 def collect(
@@ -31,7 +41,7 @@ def collect(
     if isinstance(config, str | os.PathLike):
         file = config
     elif isinstance(config, Mapping):
-        check_names("config", config, allowed=(*NAMES, POLICY_TABLES))
+        check_names("config", config, (*NAMES, POLICY_TABLES))
         sources.append(Source(config))
     elif config is not None:
         problem = f"must be a Config, a mapping or a path; got {type(config).__name__}"
@@ -46,8 +56,7 @@ def collect(
 
 
 def merge(sources: Sequence[Source]) -> dict[str, Any]:
-    """Merge sources in ascending order of precedence into keyword arguments for ``Config``."""
-    sources = _expand_url(sources)
+    """Merge sources, after :func:`expand_url`, into keyword arguments for ``Config``."""
     settings: dict[str, Any] = {}
     for source in sources:
         settings |= _with_exclusions(source.settings)
@@ -64,19 +73,43 @@ def merge(sources: Sequence[Source]) -> dict[str, Any]:
     return settings
 
 
+@contextmanager
+def citing(sources: Sequence[Source], *, ignored: Container[str] = ()) -> Iterator[None]:
+    """Make a ConfigError name the variable or the line of its setting, unless that is ignored."""
+    try:
+        yield
+    except ConfigError as error:
+        from .origins import cite
+
+        if error.field not in ignored:
+            cite(error, sources)
+        raise
+
+
+def warn_of_empty_file(sources: Sequence[Source], default: str) -> None:
+    """Warn if the endpoints were probably meant to come from a file that is empty."""
+    if (name := sources[0].empty_file) and not any(
+        "endpoints" in _with_exclusions(each.settings) for each in sources
+    ):
+        text = f"{name} is empty, so the client uses the default endpoint {default}"
+        warnings.warn(text, EmptyConfigWarning, stacklevel=caller_stacklevel())
+
+
 def _read_environment(environ: Mapping[str, str]) -> Source:
     variables = {}
     for variable, text in environ.items():
         if variable.startswith(ENVIRONMENT_PREFIX) and variable != CONFIG_VARIABLE:
-            from .suggestions import is_injected
+            from .injected import is_injected
 
             if not is_injected(name := variable.removeprefix(ENVIRONMENT_PREFIX), text):
                 variables[name.lower()] = variable
     texts = {name: environ[variable] for name, variable in variables.items()}
-    return Source(parse_texts(texts, label=variables.__getitem__), merges_options=True)
+    settings = parse_texts(texts, label=variables.__getitem__)
+    origins = {name: f"from {variables[name]}" for name in settings}
+    return Source(settings, merges_options=True, origin=lambda name: origins.get(name, ""))
 
 
-def _expand_url(sources: Sequence[Source]) -> Sequence[Source]:
+def expand_url(sources: Sequence[Source]) -> Sequence[Source]:
     """Insert the settings of a connection URL just below the source that contains the URL.
 
     Only the ``endpoints`` that take effect are expanded. An overridden URL contributes nothing, so
@@ -87,14 +120,24 @@ def _expand_url(sources: Sequence[Source]) -> Sequence[Source]:
         if isinstance(endpoints, list | tuple) and len(endpoints) == 1:
             (endpoints,) = endpoints
         if isinstance(endpoints, str) and is_connection_url(endpoints):
-            from .url import parse_url
-
-            url = parse_url(endpoints)
-            own = {**source.settings, "endpoints": url.settings["endpoints"]}
-            return [*sources[:index], url, source._replace(settings=own), *sources[index + 1 :]]
+            return [*sources[:index], *_with_url(source, endpoints), *sources[index + 1 :]]
         if "endpoints" in _with_exclusions(source.settings):
             break
     return sources
+
+
+def _with_url(source: Source, text: str) -> tuple[Source, Source]:
+    """Return the settings of a connection URL, and its source with the URL's endpoints."""
+    from .url import parse_url
+
+    with citing([Source({}, origin=lambda _: source.origin("endpoints"))]):
+        url = parse_url(text)
+    own = {**source.settings, "endpoints": url.settings["endpoints"]}
+
+    def origin(name: str) -> str:
+        return source.origin("endpoints") if name in url.settings else ""
+
+    return url._replace(origin=origin), source._replace(settings=own)
 
 
 def _with_exclusions(given: Mapping[str, Any]) -> dict[str, Any]:

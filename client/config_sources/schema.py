@@ -145,7 +145,7 @@ DURATIONS: Final = (
 )
 
 
-def parse_texts(texts: Mapping[str, str], label: Callable[[str], str]) -> dict[str, Any]:
+def parse_texts(texts: Mapping[str, str], label: Callable[[str], str] = str) -> dict[str, Any]:
     """Parse settings that were written as text.
 
     An empty value leaves an optional string unset, as it does for etcd's own variables.
@@ -160,29 +160,26 @@ def parse_texts(texts: Mapping[str, str], label: Callable[[str], str]) -> dict[s
     settings = {}
     for name, text in texts.items():
         if name not in _PARSERS:
-            raise ConfigError(label(name), f"no such setting; {_what_is_meant(name, texts, NAMES)}")
+            from .suggestions import what_is_meant
+
+            raise ConfigError(label(name), f"no such setting; {what_is_meant(name, texts, NAMES)}")
         if text or _PARSERS[name] is not _optional_string:
             try:
                 settings[name] = _PARSERS[name](text)
             except ValueError as error:
-                raise ConfigError(label(name), str(error)) from None
+                from .origins import redact
+
+                raise ConfigError(label(name), redact(str(error), text)) from None
     return settings
 
 
-def check_names(
-    where: str, settings: Mapping[str, Any], *, allowed: Sequence[str] = NAMES, hint: str = ""
-) -> None:
-    """Raise ConfigError for an unknown name. ``hint`` is one more name that may be suggested."""
+def check_names(where: str, settings: Mapping[str, Any], allowed: Sequence[str] = NAMES) -> None:
+    """Raise ConfigError for an unknown name."""
     for name in settings:
         if name not in allowed:
-            meant = _what_is_meant(name, settings, [*allowed, hint] if hint else allowed)
-            raise ConfigError(name, f"no such setting ({where}); {meant}")
+            from .suggestions import unknown_setting
 
-
-def _what_is_meant(name: str, given: Mapping[str, Any], known: Sequence[str]) -> str:
-    from .suggestions import what_is_meant
-
-    return what_is_meant(name, given, known)
+            raise unknown_setting(name, settings, allowed, where)
 
 
 def check_table(name: str, value: Any) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
@@ -19,3 +19,7 @@ class Source(NamedTuple):
     ambiguous: Mapping[str, ConfigError] = MappingProxyType({})
     """Settings in a shared file that may or may not be meant for the client. Each error is raised
     unless another source provides that setting."""
+    origin: Callable[[str], str] = lambda name: ""
+    """Returns the variable or the line that has a setting, or "" if there is none."""
+    empty_file: str = ""
+    """The name of the file, if it has no content."""

@@ -10,7 +10,7 @@ from typing import Any, Final
 from urllib.parse import unquote
 
 from ..errors import ConfigError
-from .schema import parse_option, parse_texts
+from .schema import NAMES, check_names, parse_option, parse_texts
 from .source import Source
 
 _PARTS: Final = re.compile(r"(\w+)://([^/?#]*)([^?]*)\??(.*)", re.DOTALL)
@@ -66,15 +66,17 @@ def _parameters(query: str) -> dict[str, Any]:
         name = unquote(written)
         if name in _NOT_PARAMETERS:
             raise ConfigError(name, f"is not a URL parameter; {_NOT_PARAMETERS[name]}")
-        if name in texts:
+        label = name if name in NAMES or name.startswith(_OPTION_PREFIX) else "endpoints"
+        if name in texts and label == name:
             raise ConfigError(name, "appears twice in the connection URL")
-        texts[name] = _decode(name, value)
+        texts[name] = _decode(label, value)
     options = {
         name.removeprefix(_OPTION_PREFIX): parse_option(texts.pop(name))
         for name in list(texts)
         if name.startswith(_OPTION_PREFIX)
     }
-    settings = parse_texts(texts, label=str)
+    check_names("connection URL", texts)
+    settings = parse_texts(texts)
     if options:
         settings["balancer_options"] = settings.get("balancer_options", {}) | options
     return settings

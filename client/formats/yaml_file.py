@@ -25,7 +25,7 @@ from ..timestamps import with_text
 from .yaml_limits import BoundedComposer
 from .yaml_problems import explain_error
 
-require("ruamel.yaml", SafeConstructor, "construct_document")
+require("ruamel.yaml", SafeConstructor, "construct_document", "construct_object")
 require("ruamel.yaml", Reader("text").get_mark(), "buffer", "pointer")
 
 _BOOLEANS_1_1: Final = {
@@ -108,6 +108,15 @@ class _Constructor(SafeConstructor):
                 self.warnings.append(f"line {each.start_mark.line + 1} has {problem}: {advice}")
         return super().construct_document(node)
 
+    def construct_object(self, node: Any, deep: bool = False) -> Any:
+        try:
+            return super().construct_object(node, deep)
+        except (ValueError, LookupError, AttributeError):
+            if not (isinstance(node, ScalarNode) and _has_tag(node)):
+                raise
+        # Raised outside the handler, because the original error shows the value
+        raise ValueError(f"a value does not match its tag (at line {node.start_mark.line + 1})")
+
     def construct_yaml_int(self, node: Any) -> Any:
         text = self.construct_scalar(node)
         return text if _NO_DIGITS.fullmatch(text) else super().construct_yaml_int(node)
@@ -149,6 +158,10 @@ def _describe_ambiguity(written: str, value: Any, value_1_1: Any) -> tuple[str, 
     return "a number that is octal in YAML 1.1", advice
 
 
+def _has_tag(node: ScalarNode) -> bool:
+    return _TAG.match(node.start_mark.buffer, node.start_mark.pointer) is not None
+
+
 def _plain_scalars(
     node: Node, seen: set[int], is_name: bool = False
 ) -> Iterator[tuple[ScalarNode, bool]]:
@@ -157,8 +170,7 @@ def _plain_scalars(
         return
     seen.add(id(node))
     if isinstance(node, ScalarNode):
-        has_tag = _TAG.match(node.start_mark.buffer, node.start_mark.pointer)
-        if node.style is None and not has_tag and str(node.tag) in _COMPARED:
+        if node.style is None and not _has_tag(node) and str(node.tag) in _COMPARED:
             yield node, is_name
     else:
         for each in node.value:

@@ -12,9 +12,10 @@ from ruamel.yaml.error import MarkedYAMLError
 
 _CAUSES: Final = {
     "cannot start any token": "{}: a string that starts with this character must be quoted",
-    # These two omit the parser's message, which quotes the string. It may be a password.
+    # These omit the parser's message, which quotes the string. It may be a password.
     "undefined alias": "found an undefined alias: a string that starts with '*' must be quoted",
     " tag ": "found an unknown tag: a string that starts with '!' must be quoted",
+    "failed to ": "a value does not match its tag",
 }
 """The most common cause of each error, keyed by a fragment of the parser's message."""
 _IN_QUOTES: Final = "a string that contains ': ' must be quoted"

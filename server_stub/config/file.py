@@ -12,13 +12,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from ...base.text.text_files import UndecodableText, decode_text, paste_hint
+from ...base.text.text_files import UndecodableText, decode_text, paste_hint, read_limited
 from .flag import Flag, FlagError, Support
 from .flags import BY_ANY_NAME, NO_DISCOVERY
 
 if TYPE_CHECKING:
     from ruamel.yaml.nodes import Node
 
+_MAX_FILE_BYTES: Final = 4_000_000
 _SECTIONS: Final = {
     "client-transport-security": "",
     "peer-transport-security": "peer-",
@@ -99,7 +100,7 @@ def _load(path: Path, notices: list[str]) -> dict[str, Any]:
 
     text = ""
     try:
-        text = decode_text(path.read_bytes())
+        text = decode_text(read_limited(path, _MAX_FILE_BYTES))
         documents = compose(text)
         first = next(documents, None)
         loaded = None if first is None else _plain(first, path, notices)

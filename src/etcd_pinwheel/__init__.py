@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from .client.channel.endpoint_view import LinkState as LinkState
     from .client.channel.plain_password import InsecurePasswordWarning as InsecurePasswordWarning
     from .client.config import Config as Config
+    from .client.config_sources.precedence import EmptyConfigWarning as EmptyConfigWarning
     from .client.config_sources.srv import SrvRecord as SrvRecord
     from .client.endpoints import Endpoint as Endpoint
     from .client.endpoints import Tls as Tls
@@ -265,6 +266,7 @@ _NAMES = {
     "client.bulk_results": "DeleteManyResult GetManyResult PutManyResult",
     "client.error_handler.retry_modes": "Retry",
     "client.operations.snapshot": "Snapshot",
+    "client.config_sources.precedence": "EmptyConfigWarning",
     "client.config_sources.srv": "SrvRecord",
     "client.operations.txn": "Op Txn delete get put",
     "client.streams.watch": "EventType WatchBatch WatchEvent WatchFilter",

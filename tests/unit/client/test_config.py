@@ -414,11 +414,6 @@ def test_a_file_pasted_from_a_web_page(tmp_path: Path, text: str, hint: str) -> 
         Config.from_toml(tmp_path / "etcd.toml")
 
 
-def test_an_empty_file_has_no_settings(tmp_path: Path) -> None:
-    (tmp_path / "etcd.toml").touch()
-    assert Config.from_toml(tmp_path / "etcd.toml") == Config()
-
-
 @pytest.mark.parametrize(
     ("text", "instead"),
     [

@@ -124,7 +124,10 @@ def test_an_overridden_url_does_not_leak_its_password_to_another_cluster():
         ("etcd://a,etcd://b", "one scheme and no path"),
         ("etcd://a?timeout=3x", "timeout: must be a number of seconds, or a duration"),
         ("etcd://a?timeout=1&timeout=2", "timeout: appears twice"),
-        ("etcd://a?policy=round_robin", "policy: no such setting; did you mean balancer?"),
+        (
+            "etcd://a?policy=round_robin",
+            "policy: no such setting (connection URL); did you mean balancer?",
+        ),
         ("etcd://a?ca=ca.pem", "use etcds://"),
         ("etcd://a?endpoints=b", "list the hosts"),
         ("etcd://u@a", "password"),

@@ -105,8 +105,6 @@ def test_a_file_is_read_as_editors_save_it(read, name, line_end, encoding):
 @pytest.mark.parametrize(
     "text",
     [
-        "",
-        "# nothing yet\n",
         "etcd_pinwheel:\n  # timeout: 3\n",
         "balancer_options:\n  # silence: 1\ngrpc_options:\nzone: null\n",
         "balancers:\n  health_aware:\n    # silence: 1\n",
