@@ -10,18 +10,23 @@ from contextlib import suppress
 from dataclasses import asdict
 from textwrap import TextWrapper
 from typing import Any, Final
+from warnings import catch_warnings
 
 import click
 
 from ...base import __version__
 from ...client.config import Config, resolve_config
-from ...client.config_sources.precedence import CONFIG_VARIABLE
+from ...client.config_sources.precedence import (
+    CONFIG_VARIABLE,
+    ENVIRONMENT_PREFIX,
+    EmptyConfigWarning,
+)
 from ...client.doctor import client_settings, examine
-from ...client.doctor.findings import Finding, Severity, by_severity, needs_action, problem
+from ...client.doctor.findings import Finding, Severity, by_severity, needs_action, note, problem
 from ...client.doctor.observations import EndpointFacts, Observations
 from ...client.doctor.text import Text
 from ...client.errors import ConfigError, DiscoveryFailed, InvalidArgument
-from ..connection import settings_of
+from ..connection import SETTING_BY_FLAG, settings_of
 from ..flags import Verb
 from ..output import stderr
 from ..output.quoting import one_line
@@ -68,7 +73,8 @@ def doctor(session: Session, hashes: bool | None) -> int:
         ]
     else:
         seen = examined.seen
-        findings = by_severity([*examined.findings, *_conflicting_settings(session.flags)])
+        findings = [*examined.findings, *_conflicting_settings(session.flags)]
+    findings = by_severity([*findings, *_ignored_variables(session.variables)])
     if as_json:
         report = {"findings": [asdict(each) for each in findings], "seen": _to_json(seen)}
         session.out.json({**report, "client_version": __version__})
@@ -77,6 +83,24 @@ def doctor(session: Session, hashes: bool | None) -> int:
             session.out.styled(format_finding(finding, colored=session.out.has_color))
         session.out.text(f"{summary(findings, seen)} (etcd-pinwheel {__version__})")
     return int(needs_action(findings))
+
+
+def _ignored_variables(variables: Mapping[str, str]) -> Iterator[Finding]:
+    """Point out that an application in this environment would connect differently."""
+    used = {
+        name: SETTING_BY_FLAG.get(flag)
+        for flag, name in variables.items()
+        if flag in SETTING_BY_FLAG or flag.startswith("insecure_")
+    }
+    if used:
+        own = tuple(f"{ENVIRONMENT_PREFIX}{each.upper()}" for each in used.values() if each)
+        yield note(
+            "These checks used {variables}.",
+            "The library ignores ETCDCTL_ variables, so an application may connect differently.",
+            "For an application, set {own}." if own else "",
+            variables=tuple(used),
+            own=own,
+        )
 
 
 def _conflicting_settings(flags: Mapping[str, Any]) -> Iterator[Finding]:
@@ -94,7 +118,8 @@ def _conflicting_settings(flags: Mapping[str, Any]) -> Iterator[Finding]:
         sources[Text("the file {file}", file=file)] = lambda: resolve_config(file=file, environ={})
     given = []
     for name, read in sources.items():
-        with suppress(ConfigError):  # a source may be valid only in combination with the others
+        # A source may be valid or complete only in combination with the others
+        with suppress(ConfigError), catch_warnings(action="ignore", category=EmptyConfigWarning):
             given.append((name, client_settings.given(read())))
     yield from client_settings.contradictions(given)
 

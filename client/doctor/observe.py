@@ -178,7 +178,7 @@ class Examination:
 
     def _unreachable(self, url: str) -> str:
         parts = urlsplit(url)
-        if not parts.hostname:
+        if not parts.hostname or parts.scheme.startswith("unix"):  # a file of the member's machine
             return ""
         return probe.why_unreachable(
             parts.hostname, parts.port or 2379, self._config.connect_timeout

@@ -157,7 +157,9 @@ def _advertised(seen: Observations) -> Iterator[Finding]:
     for endpoint, member in seen.known:
         name = member.name
         fix = Text("Restart {name} with different --advertise-client-urls.", name=name)
-        local = tuple(url for url in member.client_urls if is_local(url))
+        # A socket is local on purpose, and a member that has one may also advertise an address
+        addresses = [url for url in member.client_urls if not url.startswith("unix")]
+        local = tuple(filter(is_local, addresses))
         if wildcards := tuple(url for url in local if urlsplit(url).hostname in _WILDCARD_HOSTS):
             yield warning(
                 "{name} advertises {urls}, a wildcard address.",

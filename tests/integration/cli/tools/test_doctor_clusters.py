@@ -132,3 +132,16 @@ def test_advertised_addresses(doctor, server_kind):
                 assert code == 1
                 assert f"advertises {advertised}" in text
                 assert expected in text
+
+
+def test_a_socket_with_a_name_and_a_port_is_not_a_host(doctor, server_kind, tmp_path, monkeypatch):
+    """etcd spells the socket file ``member:2379`` in its working directory this way."""
+    monkeypatch.chdir(tmp_path)
+    socket = "unix://member:2379"
+    ports = ReservedPorts(2)
+    url = f"http://127.0.0.1:{ports.numbers[0]}"
+    flags = (f"--listen-client-urls={url},{socket}", f"--advertise-client-urls={url},{socket}")
+    with LocalMember(*flags, binary=BINARIES[server_kind], ports=tuple(ports.numbers)):
+        for endpoint in (socket, url):
+            code, text = doctor("--endpoints", endpoint, *LONG_TIMEOUTS)
+            assert (code, "No problems found" in text) == (0, True), text

@@ -45,7 +45,7 @@ def test_conflicting_and_invalid_settings_are_reported(pinwheel, monkeypatch, tm
 
 def test_an_unreadable_ca_file_is_a_finding(pinwheel, tmp_path):
     ended = pinwheel("doctor", "--cacert", tmp_path / "ca.pem", "-w", "json")
-    (found,) = ended.json["findings"]
+    found = ended.json["findings"][0]
     assert (ended.code, found["why"][:15]) == (1, "ca: cannot read")
 
 
@@ -59,3 +59,18 @@ def test_a_discovery_failure_is_a_finding(pinwheel, monkeypatch):
     assert ended.out.startswith("problem  DNS discovery failed.\n")
     assert ended.out.endswith(f"1 problem (etcd-pinwheel {__version__})\n")
     assert pinwheel("doctor", "-w", "json").json["client_version"] == __version__
+
+
+def test_variables_that_the_library_ignores_are_pointed_out(pinwheel, monkeypatch, tmp_path):
+    monkeypatch.setenv("ETCDCTL_CACERT", str(tmp_path / "ca.pem"))
+    monkeypatch.setenv("ETCDCTL_WRITE_OUT", "json")
+    monkeypatch.setenv("ETCDCTL_COMMAND_TIMEOUT", "1s")
+    invalid, used = pinwheel("doctor", "--command-timeout=2s").json["findings"]
+    assert invalid["why"].endswith("(from ETCDCTL_CACERT)")
+    assert used["what"] == "These checks used ETCDCTL_ENDPOINTS and ETCDCTL_CACERT."
+    assert used["advice"] == "For an application, set ETCD_PINWHEEL_ENDPOINTS and ETCD_PINWHEEL_CA."
+
+
+def test_a_bad_value_of_a_flags_variable_names_the_variable(pinwheel, monkeypatch):
+    monkeypatch.setenv("ETCDCTL_DIAL_TIMEOUT", "soon")
+    assert "ETCDCTL_DIAL_TIMEOUT: must be a duration" in pinwheel("doctor").err
