@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from ..client.config import Config
-from ..client.config_sources.srv import dns_resolver, srv_names
+from ..client.config_sources.srv import DnsResolver, srv_names
 from ..client.endpoints import Endpoint, Tls, is_connection_url, split_endpoints
 
 _PLAIN_SETTING_BY_FLAG: Final = {
@@ -68,7 +68,8 @@ def with_secure_discovery(config: Config) -> Config:
     """Restrict DNS discovery to the SRV records of TLS endpoints."""
     if config.discovery_srv is None:
         return config
-    resolve = config.srv_resolver or dns_resolver(config.connect_timeout)
+    if (resolve := config.srv_resolver) is None:
+        return replace(config, srv_resolver=DnsResolver(config.connect_timeout, only_tls=True))
     secure, _ = srv_names(config.discovery_srv, config.discovery_srv_name)
     return replace(config, srv_resolver=lambda name: resolve(name) if name == secure else ())
 

@@ -14,7 +14,7 @@ a listed address serves. An address that is neither listed nor connected is drop
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_address
 from math import inf
 from random import Random
@@ -59,6 +59,15 @@ def has_dns_name(endpoint: Endpoint) -> bool:
     except ValueError:
         return host != "localhost"
     return False
+
+
+def refresh_seconds(members: Iterable[Subchannel], *, is_suspect: bool = False) -> float:
+    """Return the interval between lookups, for the state of the members that a name leads to."""
+    wanted = [each for each in members if each.state is not State.IDLE]
+    working = 0 if is_suspect else sum(map(_works, wanted))
+    if working == len(wanted):
+        return HEALTHY_REFRESH_SECONDS
+    return DEGRADED_REFRESH_SECONDS if working else OUTAGE_REFRESH_SECONDS
 
 
 class DnsName:
@@ -108,14 +117,9 @@ class DnsName:
         """Return when the next lookup is due."""
         if self._is_resolving:
             return inf
-        wanted = [each for each in self._own(subchannels) if each.state is not State.IDLE]
-        working = 0 if self._is_suspect else sum(map(_works, wanted))
-        if working == len(wanted):
-            seconds = HEALTHY_REFRESH_SECONDS
-        elif working or not self._has_dialed:
-            seconds = DEGRADED_REFRESH_SECONDS
-        else:
-            seconds = OUTAGE_REFRESH_SECONDS
+        seconds = refresh_seconds(self._own(subchannels), is_suspect=self._is_suspect)
+        if not self._has_dialed:
+            seconds = max(seconds, DEGRADED_REFRESH_SECONDS)
         return self._looked_up_at + seconds * self._interval_share
 
     def lookup_started(self) -> None:

@@ -67,10 +67,21 @@ class EndpointSet(Generic[Setup]):
         self._check_password(endpoints)
         return tuple(map(resolve_endpoint, endpoints))
 
-    def change(self, given: EndpointLike | Iterable[EndpointLike], why: str) -> None:
-        """Replace the endpoints. Raises ConfigError or ClientClosed."""
+    def change(
+        self,
+        given: EndpointLike | Iterable[EndpointLike],
+        why: str,
+        *,
+        if_configured: tuple[Endpoint, ...] | None = None,
+    ) -> None:
+        """Replace the endpoints. Raises ConfigError or ClientClosed.
+
+        With ``if_configured``, nothing changes if the application has chosen others meanwhile.
+        """
         endpoints = self.read(given)
         with self._lock:
+            if if_configured is not None and if_configured is not self.configured:
+                return
             is_same = set(endpoints) == set(self.endpoints)
             setups = {each: self._prepare(self.config, each) for each in endpoints if not is_same}
             self.configured = endpoints if why == "set" else self.configured

@@ -8,12 +8,14 @@ The record names are the same as etcd's: ``_etcd-client-ssl._tcp.<domain>`` for 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from ...base import environment
 from ...base.extras import install
 from ..endpoints import Endpoint
 from ..errors import ConfigError
+
+_TLS_SERVICE: Final = "_etcd-client-ssl"
 
 
 class SrvRecord(NamedTuple):
@@ -47,7 +49,7 @@ the client reports the error and keeps its current endpoints.
 def srv_names(domain: str, service: str | None) -> tuple[str, str]:
     """Return a domain's SRV names for TLS and for plaintext, in that order."""
     suffix = f"-{service}" if service else ""
-    return f"_etcd-client-ssl{suffix}._tcp.{domain}", f"_etcd-client{suffix}._tcp.{domain}"
+    return f"{_TLS_SERVICE}{suffix}._tcp.{domain}", f"_etcd-client{suffix}._tcp.{domain}"
 
 
 def records_of(resolved: Iterable[Iterable[Any]]) -> list[SrvRecord]:
@@ -90,26 +92,45 @@ def _rank(record: SrvRecord) -> tuple[int, int, str, int]:
     return record.priority, -record.weight, record.host, record.port
 
 
-def dns_resolver(timeout_seconds: float, nameserver: tuple[str, int] | None = None) -> SrvResolver:
-    """Return a resolver that queries the given ``(address, port)``, or the system's name servers.
+class DnsResolver:
+    """The resolver that uses dnspython. Raises ConfigError when that is not installed.
 
-    Raises ConfigError when dnspython is not installed.
+    Args:
+        timeout_seconds: The time limit of one lookup.
+        nameserver: The ``(address, port)`` to query instead of the system's name servers.
+        only_tls: Whether to ignore the records of plaintext endpoints.
     """
-    environment.reject_in_simulation("an SRV lookup", "set srv_resolver or endpoints")
-    try:
-        from dns import resolver as dns
-    except ImportError as error:
-        raise ConfigError(
-            "discovery_srv",
-            f"SRV lookup requires dnspython: {install('srv')}; or set srv_resolver",
-        ) from error
 
-    def resolve(name: str) -> list[SrvRecord]:
-        resolver = dns.Resolver(configure=nameserver is None)
-        if nameserver is not None:
-            resolver.nameservers, resolver.port = [nameserver[0]], nameserver[1]
+    def __init__(
+        self,
+        timeout_seconds: float,
+        nameserver: tuple[str, int] | None = None,
+        *,
+        only_tls: bool = False,
+    ) -> None:
+        environment.reject_in_simulation("an SRV lookup", "set srv_resolver or endpoints")
         try:
-            records = resolver.resolve(name, "SRV", lifetime=timeout_seconds, search=False)
+            import dns.resolver  # noqa: F401, so that no lookup has to import it
+        except ImportError as error:
+            raise ConfigError(
+                "discovery_srv",
+                f"SRV lookup requires dnspython: {install('srv')}; or set srv_resolver",
+            ) from error
+        self._timeout_seconds = timeout_seconds
+        self._nameserver = nameserver
+        self._only_tls = only_tls
+
+    def __call__(self, name: str) -> list[SrvRecord]:
+        """Return the records of exactly this name."""
+        from dns import resolver as dns
+
+        if self._only_tls and not name.startswith(_TLS_SERVICE):
+            return []
+        resolver = dns.Resolver(configure=self._nameserver is None)
+        if self._nameserver is not None:
+            resolver.nameservers, resolver.port = [self._nameserver[0]], self._nameserver[1]
+        try:
+            records = resolver.resolve(name, "SRV", lifetime=self._timeout_seconds, search=False)
         except (dns.NXDOMAIN, dns.NoAnswer):
             return []
         return [
@@ -117,4 +138,13 @@ def dns_resolver(timeout_seconds: float, nameserver: tuple[str, int] | None = No
             for record in records
         ]
 
-    return resolve
+    def search_list(self) -> list[str]:
+        """Return the suffixes that the system tries for a name, as ``resolv.conf`` lists them."""
+        from dns import resolver as dns
+
+        try:
+            resolver = dns.Resolver(configure=self._nameserver is None)
+        except Exception:  # the lookup itself has reported a missing or malformed resolv.conf
+            return []
+        suffixes = (each.to_text().strip(".") for each in resolver.search or [resolver.domain])
+        return list(filter(None, suffixes))

@@ -1,7 +1,8 @@
 """Endpoint discovery from the cluster's member list or from DNS SRV records.
 
 If ``discovery_srv`` is set, discovery always uses DNS. Otherwise it uses the member list. A failure
-is reported and leaves the endpoints unchanged.
+is reported and leaves the endpoints unchanged. Between syncs, SRV records are also refreshed like
+any other DNS name, unless the application has set endpoints since.
 
 Members may advertise addresses that this client cannot reach, such as a container's address, or
 that lead to another cluster, such as ``localhost``. Unless the client is already connected to one
@@ -17,24 +18,17 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from random import Random
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from ...protos.errors import Code
 from ...protos.etcdserverpb import StatusRequest, StatusResponse
 from ...protos.rpcs import MAINTENANCE_STATUS
 from ..arguments import Duration
+from ..channel.dns_name import HEALTHY_REFRESH_SECONDS
 from ..channel.endpoint_set import EndpointSet
 from ..channel.endpoint_view import ConnectivityState
 from ..channel.targets import visit
 from ..config import Config
-from ..config_sources.srv import (
-    SrvRecord,
-    SrvResolver,
-    dns_resolver,
-    endpoints_of,
-    records_of,
-    srv_names,
-)
 from ..endpoints import Endpoint, isolated_endpoints
 from ..error_handler.backoff import Backoff
 from ..error_handler.classification import effective_code
@@ -44,9 +38,12 @@ from ..interceptors.caller import Caller
 from ..metadata import override
 from ..runtime import events
 from ..runtime.clock import monotonic
-from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, AwaitChange, Flow, LookUp, Send, Sleep
+from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, AwaitChange, Flow, Send, Sleep
 from . import members
 from .members import Member
+
+if TYPE_CHECKING:
+    from .srv_lookup import SrvDomain
 
 FIRST_BACKOFF_SECONDS: Final = 0.25
 """The initial backoff between DNS lookups while no endpoint is known. It doubles each time."""
@@ -147,9 +144,15 @@ class Discovery:
         """The tries to leave endpoints that are still connected."""
         self._early_syncs = _Pace(random, clock)
         """The syncs after a fallback, which may lead straight to the next fallback."""
-        self._resolver: SrvResolver | None = None
-        if config.discovery_srv is not None:
-            self._resolver = config.srv_resolver or dns_resolver(config.connect_timeout)
+        self._failures = 0
+        """The background attempts that have failed in a row."""
+        self._srv: SrvDomain | None = None
+        if (domain := config.discovery_srv) is not None:
+            from . import srv_lookup
+
+            self._srv = srv_lookup.SrvDomain(
+                config, domain, caller.channel, self._backoff, random, clock
+            )
 
     @property
     def runs_in_background(self) -> bool:
@@ -164,8 +167,8 @@ class Discovery:
         Raises DiscoveryFailed or any error of listing the members. The endpoints then stay as is.
         """
         deadline = self._caller.deadline(timeout)
-        if self._config.discovery_srv is not None:
-            found = yield from self._resolve_srv(self._config.discovery_srv)
+        if self._srv is not None:
+            found = yield from self._srv.look_up(requires_tls=self._config.has_tls)
             if self._connected():
                 yield from self._check_reachable(found, None, deadline)
             self._endpoint_set.change(found, "srv")
@@ -190,6 +193,19 @@ class Discovery:
             self._endpoint_set.change(found, "sync")
         self._discovered, self._discovered_from = found, self._endpoint_set.configured
         return self._endpoint_set.endpoints
+
+    def _refresh(self, srv: SrvDomain) -> Flow[None]:
+        """Follow the SRV records, without giving up TLS or a connection that works."""
+        endpoint_set, configured = self._endpoint_set, self._discovered_from
+        requires_tls = all(each.secure for each in endpoint_set.endpoints)
+        found = yield from srv.look_up(requires_tls=requires_tls)
+        connected = self._connected()
+        is_elsewhere = connected and connected.isdisjoint(each.url for each in found)
+        if is_elsewhere and not self._caller.channel.guard.is_enabled:
+            return  # without the cluster ID check, calls could alternate between two clusters
+        found = srv.with_delisted(found, endpoint_set.endpoints, connected)
+        if set(found) != set(endpoint_set.endpoints):
+            endpoint_set.change(found, "srv", if_configured=configured)
 
     def _unused_set(self) -> tuple[Endpoint, ...]:
         """Return the configured endpoints, or the discovered ones after a return from those."""
@@ -292,35 +308,54 @@ class Discovery:
         return None
 
     def in_background(self) -> Flow[None]:
-        """Run discovery until the client is closed, periodically if ``sync_interval`` is set."""
-        failures = 0
+        """Run discovery until the client is closed."""
         while self._caller.channel.closed is None:
-            is_outage = False
-            try:
-                yield from self.once(is_internal=True)
-                failures = 0
-            except ClientClosed:
-                return
-            except Exception as error:  # whatever the error, the next attempt may succeed
-                failures, is_outage = failures + 1, is_temporary(error)
-                reason = events.describe(error)
-                self._caller.channel.set_missing(reason)
-                events.endpoints_sync_failed(reason, failures)
-            delay_seconds = self._next_delay(failures, is_outage=is_outage)
-            if delay_seconds is None:
-                return
-            yield from self._sleep(delay_seconds, has_failed=failures > 0)
+            error = yield from self._attempt(self.once(is_internal=True))
+            seconds = self._next_delay(is_outage=error is not None and is_temporary(error))
+            if self._srv is None:
+                yield from self._sleep(seconds, has_failed=error is not None)
+            else:
+                yield from self._follow(self._srv, seconds)
 
-    def _next_delay(self, failures: int, *, is_outage: bool) -> float | None:
-        """Return the delay before the next attempt, with jitter, or None to stop."""
+    def _attempt(self, flow: Flow[object]) -> Flow[Exception | None]:
+        """Run a background flow, and log and return its error. The next attempt may succeed."""
+        try:
+            yield from flow
+        except ClientClosed:
+            pass
+        except Exception as error:
+            self._failures += 1
+            reason = events.describe(error)
+            self._caller.channel.set_missing(reason)
+            events.endpoints_sync_failed(reason, self._failures)
+            return error
+        self._failures = 0
+        return None
+
+    def _next_delay(self, *, is_outage: bool) -> float:
+        """Return the delay before the next sync, with jitter."""
         if not self._endpoint_set.endpoints:
-            return self._backoff.seconds(failures)
+            return self._backoff.seconds(self._failures)
         interval = self._config.sync_interval
         if interval is None:
-            return None
+            return math.inf
         if is_outage and set(self._endpoint_set.endpoints) != set(self._discovered):
-            return min(interval, self._backoff.seconds(failures))
+            return min(interval, self._backoff.seconds(self._failures))
         return interval * self._random.uniform(0.9, 1.1)
+
+    def _follow(self, srv: SrvDomain, seconds: float) -> Flow[None]:
+        """Refresh the SRV records until the next sync, or until the client is closed."""
+        channel = self._caller.channel
+        until = self._clock() + seconds
+        while channel.closed is None and (left := until - self._clock()) > 0:
+            seen = channel.dispatcher.version
+            # After set_endpoints, only look now and then whether sync_endpoints has been called
+            is_followed = self._discovered_from is self._endpoint_set.configured
+            wait = min(left, srv.refresh_in() if is_followed else HEALTHY_REFRESH_SECONDS)
+            if wait > 0:
+                yield AwaitChange(seen, wait)
+            else:
+                yield from self._attempt(self._refresh(srv))
 
     def _sleep(self, seconds: float, *, has_failed: bool) -> Flow[None]:
         """Sleep until the next sync, or until the client is closed. Fall back if necessary."""
@@ -348,30 +383,3 @@ class Discovery:
         if is_due := self._clock() >= self._tries.next_at:
             self._tries.advance()
         return is_due
-
-    def _resolve_srv(self, domain: str) -> Flow[tuple[Endpoint, ...]]:
-        """Look up the SRV records for TLS and plaintext endpoints.
-
-        If either lookup fails, discovery fails, because that name may hold the real records. A
-        client with TLS settings looks up only the TLS name, so a forged DNS response cannot turn
-        TLS off.
-        """
-        names = srv_names(domain, self._config.discovery_srv_name)
-        lists: list[list[SrvRecord]] = [[], []]
-        for index, name in enumerate(names[:1] if self._config.has_tls else names):
-            lists[index] = yield from self._look_up(name)
-            self._caller.channel.check_open()  # it may have been closed during a slow lookup
-        found = endpoints_of(*lists)
-        if not found:
-            raise DiscoveryFailed(f"no SRV records found for {domain}: {', '.join(names)}")
-        return found
-
-    def _look_up(self, name: str) -> Flow[list[SrvRecord]]:
-        assert self._resolver is not None
-        try:
-            records = yield LookUp(self._resolver, name)
-            return records_of(records)
-        except EtcdError:
-            raise
-        except Exception as error:
-            raise DiscoveryFailed(f"{name} could not be looked up: {error}") from error

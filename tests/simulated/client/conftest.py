@@ -34,7 +34,8 @@ def connect(cluster, request):
         assert error_type or cluster.app.resources() == before
 
     def new_client(endpoints=None, **settings):
-        client = AsyncClient(endpoints or cluster.endpoints, **settings)
+        default = None if "discovery_srv" in settings else cluster.endpoints
+        client = AsyncClient(endpoints or default, **settings)
         cleanup.push_async_callback(client.close)
         return client
 

@@ -11,11 +11,12 @@ from typing import Any
 
 import dns.message
 import dns.rcode
+import dns.resolver
 import dns.rrset
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client, DiscoveryFailed, NotSent, SrvRecord
-from etcd_pinwheel.client.config_sources.srv import dns_resolver
+from etcd_pinwheel.client.config_sources.srv import DnsResolver
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.plugins.servers import BINARIES
 from tests.support.waiting import eventually, eventually_async
@@ -288,7 +289,7 @@ def test_endpoints_come_from_a_dns_server(server: LocalMember, connect: Connect)
         "_etcd-client-ssl._tcp.empty.example.": [],
     }
     with NameServer(zone) as name_server:
-        resolve = dns_resolver(5.0, name_server.address)
+        resolve = DnsResolver(5.0, name_server.address)
         assert sorted(resolve("_etcd-client._tcp.example.com")) == [
             SrvRecord("127.0.0.1.", 1, 0, 7),
             SrvRecord("localhost.", int(port), 1, 5),
@@ -303,3 +304,35 @@ def test_endpoints_come_from_a_dns_server(server: LocalMember, connect: Connect)
             lost = connect(discovery_srv=domain, srv_resolver=resolve)
             with pytest.raises(DiscoveryFailed, match=problem):
                 lost.sync_endpoints()
+
+
+def test_the_search_list_completes_a_partial_domain(server, connect, tmp_path, monkeypatch):
+    conf = tmp_path / "resolv.conf"
+    conf.write_text("nameserver 127.0.0.1\nsearch shop.svc.local svc.local\noptions ndots:5\n")
+    live, dead = [f"0 0 {srv_of(server).port} 127.0.0.1."], ["0 0 1 127.0.0.1."]
+    zone = {
+        "_etcd-client-ssl._tcp.etcd.": ["broken"],
+        "_etcd-client._tcp.etcd.svc.local.": live,
+        "_etcd-client._tcp.example.com.": live,
+        "_etcd-client._tcp.example.com.svc.local.": dead,
+    }
+    with NameServer(zone) as name_server:
+
+        class PodResolver(dns.resolver.Resolver):
+            def __init__(self, **_):
+                super().__init__(str(conf))
+                self.port = name_server.address[1]
+
+        monkeypatch.setattr(dns.resolver, "Resolver", PodResolver)
+        clients = [connect(discovery_srv=domain) for domain in ("example.com", "etcd")]
+        for client in clients:
+            assert [each.url for each in client.sync_endpoints()] == [url_of(server)]
+        zone["_etcd-client._tcp.etcd.shop.svc.local."] = dead
+        assert [each.url for each in clients[1].sync_endpoints()] == [url_of(server)]
+        clients += [connect(discovery_srv=domain) for domain in ("example.com.svc.", "other")]
+        with pytest.raises(DiscoveryFailed, match=r"_tcp\.example\.com\.svc\.$"):
+            clients[2].sync_endpoints()
+        with pytest.raises(DiscoveryFailed, match=r"also tried other\.shop\.svc\.local, "):
+            clients[3].sync_endpoints()
+        for client in clients:
+            client.close()

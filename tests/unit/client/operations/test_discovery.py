@@ -185,7 +185,7 @@ ONE, TWO = SrvRecord("one.example", 1), SrvRecord("two.example", 2)
 ONE_URL, TWO_URL = "https://one.example:1", "http://two.example:2"
 
 
-def test_dns_is_queried_until_it_has_records_and_then_at_intervals() -> None:
+def test_dns_is_queried_until_it_has_records() -> None:
     harness = DiscoveryHarness(
         discovery_srv="example.com", sync_interval=60, reconnect_backoff_max=1.0
     )
@@ -209,7 +209,7 @@ def test_dns_is_queried_until_it_has_records_and_then_at_intervals() -> None:
     assert flow.send([ONE])[1:] == ("_etcd-client._tcp.example.com",)
     step = flow.send([TWO])
     assert isinstance(step, AwaitChange)
-    assert step.seconds == pytest.approx(60, rel=0.1)
+    assert step.seconds == pytest.approx(0.45, abs=0.05)  # as neither has connected yet
     assert list(harness.channel.view()) == [ONE_URL, TWO_URL]
     harness.channel.close()
     with pytest.raises(StopIteration):
@@ -279,8 +279,7 @@ def test_a_background_error_is_logged_and_discovery_continues(
     harness.now += 1
     assert isinstance(flow.send(None), LookUp)
     flow.send([])
-    with pytest.raises(StopIteration):
-        flow.send([TWO])
+    assert isinstance(flow.send([TWO]), AwaitChange)
     assert list(harness.channel.view()) == [TWO_URL]
 
 
@@ -346,12 +345,29 @@ def test_a_client_with_tls_settings_looks_up_only_the_tls_records() -> None:
     assert stop.value.value == (Endpoint("https://one.example:1"),)
 
 
-def test_without_an_interval_dns_is_queried_once() -> None:
-    flow = DiscoveryHarness(discovery_srv="example.com").discovery.in_background()
+def test_a_refresh_does_not_replace_tls_with_plaintext() -> None:
+    harness = DiscoveryHarness(discovery_srv="example.com")
+    flow = harness.discovery.in_background()
     next(flow)
+    flow.send([ONE])
     flow.send([])
-    with pytest.raises(StopIteration):
-        flow.send([ONE])
+    harness.now += 60
+    assert flow.send(None).name == "_etcd-client-ssl._tcp.example.com"
+    assert isinstance(flow.send([]), AwaitChange)
+    assert str(harness.endpoint_set) == ONE_URL
+
+
+def test_a_refresh_in_flight_does_not_undo_set_endpoints() -> None:
+    harness = DiscoveryHarness(discovery_srv="example.com")
+    flow = harness.discovery.in_background()
+    next(flow)
+    flow.send([ONE])
+    flow.send([])
+    harness.now += 60
+    flow.send(None)
+    harness.endpoint_set.change("a:1", "set")
+    flow.send([ONE])
+    assert str(harness.endpoint_set) == "http://a:1"
 
 
 def test_nothing_runs_in_the_background_unless_configured() -> None:
