@@ -31,7 +31,7 @@
              +- NoLeader          the member has no leader; nothing was proposed
              +- LearnerCannotServe  the member is a learner, and the RPC requires a voter
              +- MemberNotFound    no member has that ID
-             +- PermissionDenied  the user lacks the permission
+             +- PermissionDenied  the user lacks a permission; names the request's keys
              +- Unauthenticated   the token or password is missing, invalid or expired
              +- Corrupt           the member's store is corrupt
              +- NotEtcd           unimplemented RPC: the server is not etcd, or is too old
@@ -439,7 +439,20 @@ class MemberNotFound(Refused):
 
 
 class PermissionDenied(Refused):
-    """The user lacks permission for the key or operation."""
+    """The user lacks permission for the key or operation. The message names the request's keys."""
+
+    needs: str = ""
+    """The permissions that the request needs, such as ``read permission on the prefix 'a/'``.
+
+    Keys include the namespace. etcd does not say which of these permissions the user lacks. It is
+    empty if the request has no keys, or if a proxy denied it.
+    """
+
+    @property
+    def explanation(self) -> str:
+        """The error message, followed by the needed permissions and the advice."""
+        needs = self.needs and f"the request needs {self.needs}"
+        return "; ".join(filter(None, (self.text, needs, self.advice)))
 
 
 class Unauthenticated(Refused):

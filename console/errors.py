@@ -163,7 +163,7 @@ def _text(error: Exception, cause: str) -> str:
         return type(error).__name__
     if not isinstance(error, errors.CallError):
         return str(error)
-    if cause == "marker-denied":
-        return error.advice
+    if isinstance(error, errors.PermissionDenied):
+        return error.explanation
     reasons = "; ".join(dict.fromkeys(error.reasons.values()))
     return error.text if cause == "wrong-cluster" else reasons or error.text

@@ -8,7 +8,7 @@ from itertools import islice
 from typing import Any, Final
 
 from ...protos.rpcs import KV_DELETE_RANGE, KV_PUT, KV_TXN
-from ..error_handler.advice import marker_advice
+from ..error_handler.advice import explain_denial, marker_advice
 from ..error_handler.decision import Idempotency
 from ..errors import PermissionDenied
 from ..runtime.flow import Flow
@@ -50,7 +50,8 @@ class ExactlyOnceInterceptor(Interceptor):
                 requests = SubRequests(call, proceed, keys, prefix)
                 try:
                     return (yield from _write(call, requests))
-                except PermissionDenied:
+                except PermissionDenied as error:
+                    explain_denial(error, call.request)  # without the marker, which may be allowed
                     if not (yield from guarded_write.are_markers_denied(requests)):
                         raise
                     keys.deny(prefix)
@@ -58,6 +59,7 @@ class ExactlyOnceInterceptor(Interceptor):
         try:
             return (yield from _write(call, requests))
         except PermissionDenied as error:
+            explain_denial(error, call.request)
             if (yield from guarded_write.are_markers_denied(requests)):
                 error.advice = marker_advice(self._innermost)
             raise

@@ -11,7 +11,7 @@ from typing import Any, Final, NoReturn
 from ...http2.delivery import Delivery
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..channel.targets import MIN_POLL_SECONDS
-from ..error_handler.advice import advice_on
+from ..error_handler.advice import advice_on, explain_denial
 from ..error_handler.classification import OVERDUE, Cause, http_status
 from ..error_handler.decision import RetryDecision
 from ..error_handler.retry_limiter import MAX_POLL_SECONDS, RetryLimiter
@@ -135,6 +135,7 @@ class RetryInterceptor(Interceptor):
         final = self._tracker.error(self._tracker.state_of(call), call.clock())
         if isinstance(final, Refused):
             final.advice = final.advice or advice_on(call.request, final)
+            explain_denial(final, call.request)
         raise final from (final.__cause__ or (failed and failed.__cause__) or failed)
 
     def try_permit(self, call: Call) -> bool:

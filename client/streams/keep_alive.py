@@ -39,6 +39,7 @@ from typing import Final, TypeAlias
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..auth.session import READ_INTERVAL_SECONDS
+from ..error_handler.advice import explain_denial
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import PermissionDenied, Unauthenticated
 from .renewal import Backlog, LossReason, Renewal
@@ -455,6 +456,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
     def _deny(self, lease_id: int, error: PermissionDenied, now: float) -> None:
         """Record that renewing a lease was denied, and fail its single renewals with the error."""
+        explain_denial(error, LeaseKeepAliveRequest(ID=lease_id))
         for renewal in list(self._renewals.get(lease_id, ())):
             if renewal.once:
                 renewal.cause = error

@@ -8,6 +8,8 @@ from __future__ import annotations
 import math
 from typing import Any, Final
 
+from google.protobuf.message import Message
+
 from ...base import environment
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
@@ -15,6 +17,7 @@ from ..arguments import Duration
 from ..auth.token import TokenRejections
 from ..channel.subchannel import Subchannel
 from ..channel.targets import MIN_POLL_SECONDS, reach
+from ..error_handler.advice import explain_denial
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.classification import is_about_token
 from ..errors import (
@@ -143,7 +146,7 @@ class ServerStreamSource:
     def _left_to_begin(self) -> float:
         return max(0.001, self._begin_by - monotonic())
 
-    def prepare_retry(self, error: EtcdError, has_begun: bool) -> Flow[None]:
+    def prepare_retry(self, error: EtcdError, request: Message, has_begun: bool) -> Flow[None]:
         """Wait before the next attempt, or raise the error if there is none."""
         now = monotonic()
         if self._caller.credentials is not None and is_about_token(error):
@@ -157,6 +160,7 @@ class ServerStreamSource:
             may_retry = isinstance(error, _TRY_ELSEWHERE)
             delay = self._backoff.next_seconds()
         if has_begun or not may_retry or now + delay > self._begin_by:
+            explain_denial(error, request)
             raise error
         if delay:
             yield Sleep(delay)

@@ -21,6 +21,7 @@ from typing import Final
 
 from ...protos.etcdserverpb import ResponseHeader, WatchCancelRequest, WatchRequest, WatchResponse
 from ...protos.rpcs import WATCH_WATCH
+from ..error_handler.advice import explain_denial
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import CallError, HistoryLost, PermissionDenied, Unauthenticated
 from ..server_profile import Profile
@@ -409,6 +410,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_rejected(self, watcher: Watcher, error: CallError, now: float) -> None:
         """End a watch that the server rejected, unless a new token may help."""
+        explain_denial(error, watcher.request)
         watcher.state = WatcherState.CREATING
         watcher.is_unblocking = False
         is_widened = watcher.private is not None and watcher.private.surplus_from is not None

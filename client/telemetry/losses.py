@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ..errors import CallError
+from ..errors import CallError, PermissionDenied
 from ..runtime import events
 from .observer import Observer
 
@@ -34,5 +34,6 @@ def lock_lost(observer: Observer, key: bytes, reason: str, error: BaseException 
 def _cause_of_loss(reason: str, error: BaseException | None) -> str:
     cause = LOSS_CAUSES[reason]
     if isinstance(error, CallError):  # its statistics describe only the last attempt
-        return f"{cause}: {error.text}"
+        text = error.explanation if isinstance(error, PermissionDenied) else error.text
+        return f"{cause}: {text}"
     return cause if error is None else f"{cause}: {events.describe(error)}"

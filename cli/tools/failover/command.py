@@ -101,9 +101,8 @@ def failover(
         results = asyncio.run(_measure(Load(configs, plan), plan))
     except PermissionDenied as error:
         access = "readwrite" if writes else "read"
-        message = (
-            f"{error_message(error)}; the user needs {access} permission on the prefix {PREFIX!r}"
-        )
+        # Each run has other keys, so those of the denied request would mislead
+        message = f"{error.text}; the user needs {access} permission on the prefix {PREFIX!r}"
         raise Failure(message) from None
     except CallError as error:  # only during setup; later errors are counted
         message = f"cannot start the run: {error_message(error)}; run 'pinwheel doctor' for details"

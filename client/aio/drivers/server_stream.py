@@ -50,4 +50,4 @@ async def responses(
             ended = attempt.finish(failed)
         if ended is None:
             return
-        await core.run(source.prepare_retry(ended, attempt.has_begun))
+        await core.run(source.prepare_retry(ended, request, attempt.has_begun))

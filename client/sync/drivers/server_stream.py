@@ -64,7 +64,7 @@ def _responses(
             _stop(timer)
         if ended is None:
             return
-        core.run(source.prepare_retry(ended, attempt.has_begun))
+        core.run(source.prepare_retry(ended, request, attempt.has_begun))
 
 
 def _stop(timer: Timer) -> None:
