@@ -14,13 +14,21 @@ from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakKeyDictionary
 
 from ...arguments import Duration, in_seconds, wait_seconds
-from ...errors import CallError, Compacted, FutureRevision, InvalidArgument, WaitTimedOut
+from ...errors import (
+    CallError,
+    Compacted,
+    FutureRevision,
+    InvalidArgument,
+    PermissionDenied,
+    WaitTimedOut,
+)
 from ...keys import bytes_of, text_of, to_range
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
 from ...recipes.mirroring.key_dict import TextKey
 from ...recipes.mirroring.slices import slices
 from ...results import KeyValue, RangeResult
+from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.waiting import call, call_back, check_callback, shielded, undone_by
@@ -391,6 +399,8 @@ class LiveView(Mapping[TextKey, V]):
 
     def _on_error(self, error: Exception) -> None:
         """Handle an error that will be retried. Applications see it through ``synced``."""
+        if isinstance(error, PermissionDenied):  # unlike an outage, it needs an operator
+            events.recipe_error(f"watch cache of {text_of(self._prefix)}", error)
 
     def _read(self, seconds: float | None = None) -> None:
         """Load all keys. ``seconds`` is the timeout per page, by default the client's."""

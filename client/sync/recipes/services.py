@@ -201,8 +201,8 @@ class Services(LiveView[Instance]):
 
     def _on_error(self, error: Exception) -> None:
         if self._cache_file is None or not self._contents.is_copy:
-            return
-        if is_outage(error):
+            super()._on_error(error)
+        elif is_outage(error):
             events.local_copy_used(self._description, str(self._cache_file.path), str(error))
         else:
             events.recipe_failing(self._description, f"still using the cache file: {error}")
