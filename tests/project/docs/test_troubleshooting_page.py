@@ -121,6 +121,7 @@ SIMULATED = {
     "it may be a wiped member": only_a_wiped_member,
     "user name is empty": no_user,
     "invalid user ID or password": wrong_password,
+    "permission denied; the request needs": no_marker_permission,
     "exactly-once writes need readwrite permission on the marker prefix": no_marker_permission,
     "the write was held because no member confirmed a leader": dead_leader_and_follower,
     "etcdserver: no leader": login_without_quorum,
