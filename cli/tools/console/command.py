@@ -148,7 +148,7 @@ def _serve_cluster(session: Session, options: Options) -> None:
     from ....console.api import ConsoleConfig
     from ....console.notes import Notes
     from ....console.notes_file import notes_folder
-    from .models import load_models
+    from ..models import load_models
     from .server import Certificate, Server, listen
 
     models = load_models(options.model)
@@ -189,7 +189,7 @@ def _serve_demo(out: Output, options: Options) -> None:
     from ....console.api import ConsoleConfig
     from ....console.notes import Notes
     from ....server_stub.local.cluster import LocalCluster
-    from .models import load_models
+    from ..models import load_models
     from .server import Server, listen
     from .shop.faults import periodic_faults
     from .shop.models import MODELS

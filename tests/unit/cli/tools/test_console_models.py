@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from etcd_pinwheel.cli.program import run
-from etcd_pinwheel.cli.tools.console.models import load_models
+from etcd_pinwheel.cli.tools.models import load_models
 
 MODULES = {
     "shop_models": """

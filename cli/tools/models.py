@@ -12,12 +12,12 @@ from typing import Any, Final
 
 from pydantic import BaseModel, PydanticUserError
 
-from ....base.text.escaping import escape_line
-from ....client.errors import InvalidArgument
-from ....client.recipes.configuration.model import model_adapter
-from ....client.recipes.mirroring.decoding import is_typed_dict
-from ...exits import BadArguments
-from ...local_policy import allow_local_import
+from ...base.text.escaping import escape_line
+from ...client.errors import InvalidArgument
+from ...client.recipes.configuration.model import model_adapter
+from ...client.recipes.mirroring.decoding import is_typed_dict
+from ..exits import BadArguments
+from ..local_policy import allow_local_import
 
 _DOTTED_NAME: Final = r"\w+(?:\.\w+)*"
 _SPEC: Final = re.compile(rf"([^=/]+)=({_DOTTED_NAME}):({_DOTTED_NAME})")
