@@ -67,8 +67,8 @@ def shared_endpoint() -> Iterator[str]:
 
 @pytest.fixture
 def endpoint(page: str, shared_endpoint: str) -> Iterator[str]:
-    """Where a page finds etcd; one that reads the history from its start has it for itself."""
-    if "start_revision=1" not in TEXTS[page]:
+    """The page's etcd. A page that reads the whole history or adds roles gets its own member."""
+    if not any(code in TEXTS[page] for code in ("start_revision=1", "add_role(")):
         yield shared_endpoint
         return
     with LocalMember() as member:
