@@ -404,6 +404,12 @@ def settings_env_unknown(app: str, env: str, environments: Sequence[str], reason
         _log("warning", "settings_env_unknown", **fields)
 
 
+def settings_fallback(app: str, env: str, reason: str) -> None:
+    """Warn of a start on an earlier release. Without logging, Python writes this to stderr."""
+    if _admit(("settings_fallback", app, env, reason)) is not None:
+        _log("warning", "settings_fallback", app=app, env=env, reason=reason)
+
+
 def background_error(event: str, error: BaseException, **fields: str) -> None:
     """Log an exception from the application's code that has no caller to go to.
 

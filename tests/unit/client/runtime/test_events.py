@@ -92,6 +92,7 @@ ALWAYS_SHOWN = {
     "leader_work_failed",
     "settings_doubtful",
     "settings_env_unknown",
+    "settings_fallback",
     "threads_stand_still",
     "unexpected_error",
 }
