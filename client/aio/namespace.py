@@ -236,6 +236,7 @@ class AsyncNamespace(AsyncKV):
         check_interval: Duration = 300.0,
         report: bool = True,
         require_env: bool = False,
+        start_on_last_valid: bool = False,
     ) -> lazy.AsyncLiveSettings[Any]:
         """Load an application's dynamic configuration and keep it up to date.
 
@@ -256,6 +257,9 @@ class AsyncNamespace(AsyncKV):
             require_env: Whether opening raises ``SettingsError``, instead of logging a warning, if
                 neither this application nor an inherited one has a release in ``env``. Starting
                 while etcd is down then needs a cache file with such a release.
+            start_on_last_valid: Whether to start on the newest valid release, and log a warning, if
+                the current one is invalid. By default, opening then uses the cache file or raises
+                ``SettingsError``.
 
         Returns:
             Settings that load on entering ``async with``.
@@ -278,6 +282,7 @@ class AsyncNamespace(AsyncKV):
             check_interval=check_interval,
             report=report,
             require_env=require_env,
+            start_on_last_valid=start_on_last_valid,
         )
 
     def releases(

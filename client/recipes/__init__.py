@@ -15,6 +15,6 @@ Atomic updates         (operations/stm)            transaction, turns
 Watch caches           mirroring                   mirror, live_view
 Cluster mirrors        mirroring                   mirror_maker, mirror_copy, mirror_stop
 Service discovery      discovery                   services, registration, presence
-Dynamic configuration  configuration               settings, releases, release_reader
+Dynamic configuration  configuration               settings, releases, release_*
 =====================  ==========================  ================================================
 """

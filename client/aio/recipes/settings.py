@@ -22,6 +22,7 @@ from ...errors import (
 from ...recipes.cache_file import cache_path
 from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
 from ...recipes.configuration.environments import EnvironmentRequired, MissingEnvironment, lacks_env
+from ...recipes.configuration.fallback import Fallback
 from ...recipes.configuration.files import read_defaults
 from ...recipes.configuration.model import checker
 from ...recipes.configuration.release import (
@@ -57,6 +58,7 @@ from ..recipe_core import AsyncRecipeCore, kv_of, uses_test_server
 from ..recipe_core.watches import watch_key
 from .presence import AsyncPresence, Entries
 from .release_reader import ReleaseReader
+from .release_search import ReleaseSearch
 from .watch_loop import AsyncWatchLoop, follow_resets
 
 M = TypeVar("M")
@@ -89,6 +91,7 @@ class SettingsArguments(TypedDict, total=False):
     check_interval: Duration
     report: bool
     require_env: bool
+    start_on_last_valid: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +108,7 @@ class SettingsOptions(Generic[M]):
     check_interval_seconds: float
     report: bool
     require_env: bool = False
+    start_on_last_valid: bool = False
 
     @property
     def has_defaults(self) -> bool:
@@ -116,6 +120,28 @@ class SettingsOptions(Generic[M]):
         except SettingsError:
             return False
         return bool(made) if isinstance(made, Mapping) else True
+
+
+class _Secrets:
+    """The secrets for one load. Each is resolved once, however many releases refer to it."""
+
+    def __init__(self, resolve: Callable[[str], object] | None) -> None:
+        self._resolve = resolve
+        self._found: dict[str, object] = {}
+        self._failures: dict[str, str] = {}
+
+    async def get(self, name: str) -> object:
+        """Return a secret. Raises SettingsError."""
+        if self._resolve is None:
+            raise SettingsError(f"the settings refer to secret {name!r}; pass resolve=")
+        if name not in self._found and name not in self._failures:
+            try:
+                self._found[name] = await call(self._resolve, name)
+            except Exception as error:
+                self._failures[name] = type(error).__name__
+        if name in self._failures:
+            raise SettingsError(f"cannot resolve secret {name!r}: {self._failures[name]}")
+        return private_copy(self._found[name])
 
 
 class AsyncLiveSettings(Generic[M]):
@@ -249,15 +275,16 @@ class AsyncLiveSettings(Generic[M]):
         """Load the settings and start watching for releases. Entering ``async with`` calls this.
 
         If etcd is unreachable for the client's ``timeout``, the settings come from the cache file
-        or else the defaults until etcd is back. If the release is invalid, they come from the cache
-        file.
+        or else the defaults until etcd is back. If the release is invalid, they come from the
+        newest valid release if ``start_on_last_valid`` is set, or else from the cache file.
 
         Returns:
             This object.
 
         Raises:
             SettingsError: The release is invalid, or is missing although ``require_env`` is set,
-                and there is no usable cache file.
+                and there is no usable fallback. The message names the newest valid release, if one
+                is found, and the command that rolls back to it.
             CallError: etcd rejected the read, or is unreachable and there is no usable fallback.
             InvalidArgument: The settings have already been opened or closed, or an
                 :meth:`on_change` path is not in the model.
@@ -283,13 +310,13 @@ class AsyncLiveSettings(Generic[M]):
 
     async def _begin(self) -> None:
         """Load the initial settings."""
+        secrets = _Secrets(self._options.resolve)
         try:
-            await self._refresh()
+            await self._refresh(secrets)
         except SettingsError as error:  # the last valid settings are better than none
             if isinstance(error, EnvironmentRequired) and self._options.cache_file is None:
                 raise SettingsError(str(error)) from None
-            if cache_problem := await self._use_cache_file():
-                raise SettingsError(f"settings of {self._own}: {error}; {cache_problem}") from None
+            await self._begin_on_last_valid(error, secrets)
             self._report_problem(error)
         except EtcdError as error:
             if not is_outage(error):
@@ -302,6 +329,46 @@ class AsyncLiveSettings(Generic[M]):
                 raise
             self._report_problem(f"{error}; {cache_problem}" if cache_problem else error)
             self._poll_in_seconds = self._watch_loop.backoff.next_seconds()
+
+    async def _begin_on_last_valid(self, error: SettingsError, secrets: _Secrets) -> None:
+        """Load earlier releases from etcd or the cache file, or raise SettingsError."""
+        may_use_history = self._options.start_on_last_valid
+        # The history comes first, because the cache file may be from a much earlier run.
+        if may_use_history and (fallback := await self._find_fallback(error, secrets)):
+            await self._use(fallback.releases, "etcd", secrets)
+            await self._write_cache_file(fallback.releases)
+            events.settings_fallback(self._own.app, self._own.env, f"{error}; {fallback}")
+            self._poll_in_seconds = min(self._poll_in_seconds, INVALID_RETRY_SECONDS)
+        elif cache_problem := await self._use_cache_file():
+            fallback = None if may_use_history else await self._find_fallback(error, secrets)
+            advice = f"; {fallback}" if fallback else ""
+            text = f"settings of {self._own}: {error}; {cache_problem}{advice}"
+            raise SettingsError(text) from None
+
+    async def _find_fallback(self, cause: SettingsError, secrets: _Secrets) -> Fallback | None:
+        """Return the newest valid releases, or None if there are none or the search fails."""
+        if isinstance(cause, EnvironmentRequired):  # No earlier release can fix that.
+            return None
+        options = self._options
+
+        async def accepts(releases: Releases) -> bool:
+            if options.require_env and lacks_env(options.layers, releases):
+                return False
+            try:
+                await self._validate(self._merge(releases), secrets)
+            except SettingsError:
+                return False
+            return True
+
+        search = ReleaseSearch(
+            self._core, options.layers, options.instance, options.labels, accepts
+        )
+        try:
+            return await search.run()
+        except Exception as error:  # It must not hide the error about the invalid release.
+            if options.start_on_last_valid:
+                self._report_problem(f"cannot read earlier releases: {events.describe(error)}")
+            return None
 
     @shielded
     async def close(self) -> None:
@@ -328,7 +395,7 @@ class AsyncLiveSettings(Generic[M]):
 
     # Reading
 
-    async def _refresh(self) -> None:
+    async def _refresh(self, secrets: _Secrets | None = None) -> None:
         """Read the releases and apply them if they have changed.
 
         Raises:
@@ -348,7 +415,10 @@ class AsyncLiveSettings(Generic[M]):
         if self._seen is None and not self._options.has_defaults:
             self._warn(unpublished(self._options.layers, releases))
         self._seen = releases
-        await self._use(releases, "etcd")
+        await self._use(releases, "etcd", secrets)
+        await self._write_cache_file(releases)
+
+    async def _write_cache_file(self, releases: Releases) -> None:
         if (cache_file := self._options.cache_file) is not None:
             try:
                 if other := await run_blocking(cache_file.write, self._options.layers, releases):
@@ -405,32 +475,33 @@ class AsyncLiveSettings(Generic[M]):
             return False
         return True
 
-    async def _use(self, releases: Releases, source: Source) -> None:
+    async def _use(
+        self, releases: Releases, source: Source, secrets: _Secrets | None = None
+    ) -> None:
         """Make these releases the current settings, or raise SettingsError if they are invalid."""
-        options = self._options
-        layers = [releases[each][1] for each in options.layers if each in releases]
-        values = merged([options.defaults, *layers])
+        values = self._merge(releases)
         if twice := same_names(values):  # names in releases are always strings
             twice += "; quote the name in the defaults so that releases override it"
         self._warn(path_with_two_values(values) or twice)
-        secrets = {name: private_copy(await self._secret(name)) for name in references(values)}
-        new = options.check(resolved(values, secrets.__getitem__))
-        if secrets:
-            RESOLVED.record(values, secrets, new)
+        new, used = await self._validate(values, secrets or _Secrets(self._options.resolve))
+        if used:
+            RESOLVED.record(values, used, new)
         with self._condition:
             self._current, self._source = new, source if releases else "defaults"
             self._releases = {layer: number for layer, (number, _) in releases.items()}
             self.last_error = "" if source == "etcd" else self.last_error
             self._condition.notify_all()
 
-    async def _secret(self, name: str) -> object:
-        if self._options.resolve is None:
-            raise SettingsError(f"the settings refer to secret {name!r}; pass resolve=")
-        try:
-            return await call(self._options.resolve, name)
-        except Exception as error:
-            text = f"cannot resolve secret {name!r}: {type(error).__name__}"
-            raise SettingsError(text) from None
+    def _merge(self, releases: Releases) -> dict[str, Any]:
+        layers = [releases[each][1] for each in self._options.layers if each in releases]
+        return merged([self._options.defaults, *layers])
+
+    async def _validate(
+        self, values: Mapping[str, Any], secrets: _Secrets
+    ) -> tuple[M, Mapping[str, object]]:
+        """Return the model's instance and the secrets in it. Raises SettingsError."""
+        used = {name: await secrets.get(name) for name in references(values)}
+        return self._options.check(resolved(values, used.__getitem__)), used
 
     # Background work
 
@@ -525,6 +596,7 @@ def new_settings(
     check_interval: Duration,
     report: bool,
     require_env: bool,
+    start_on_last_valid: bool = False,
 ) -> AsyncLiveSettings[Any]:
     """Implement :meth:`AsyncClient.settings`."""
     namespace = core.caller.full_key(b"").decode(errors="backslashreplace")
@@ -540,5 +612,6 @@ def new_settings(
         required_seconds("check_interval", check_interval),
         flag("report", report),
         flag("require_env", require_env),
+        flag("start_on_last_valid", start_on_last_valid),
     )
     return AsyncLiveSettings(core, options)

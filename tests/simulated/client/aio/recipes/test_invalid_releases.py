@@ -1,0 +1,220 @@
+"""Instances that start while the current release is invalid."""
+
+import asyncio
+from dataclasses import dataclass
+
+import pytest
+
+from etcd_pinwheel import InvalidArgument, PermissionDenied, SettingsError
+from etcd_pinwheel.client.aio.recipes.release_search import MAX_READS
+from etcd_pinwheel.client.aio.recipes.settings import INVALID_RETRY_SECONDS
+from tests.support.client.read_costs import ReadCosts
+from tests.support.faults.simulated import PROMPT, raises_after, simulated, until
+
+pytestmark = simulated(size=1)
+
+TYPO = "2O"
+REPORTED = 2.0
+"""Seconds until an instance has written its first report."""
+ORIGINAL_ERROR = r"^settings of shop/prod: size: [^;]*; no cache file is configured$"
+
+
+@dataclass(frozen=True)
+class Settings:
+    size: int = 5
+    workers: int = 0
+
+
+def settings(etcd, **options):
+    options = {"start_on_last_valid": True, "instance": "web", "labels": {"zone": "a"}} | options
+    return etcd.settings("shop", Settings, env="prod", **options)
+
+
+async def play(etcd, steps):
+    """Apply steps such as ``publish 10``. ``default`` publishes ``workers`` in that environment."""
+    prod = etcd.releases("shop", env="prod")
+    for step in steps.split(", "):
+        verb, value = step.split()
+        if verb == "publish":
+            await prod.publish({"size": value})
+        elif verb == "default":
+            await etcd.releases("shop").publish({"workers": value})
+        elif verb.startswith("canary"):
+            await prod.start_trial({"size": value}, labels={"zone": verb[-1]})
+        elif verb == "delete":
+            await etcd.delete(f"settings/shop/prod/releases/{int(value):010}")
+        else:
+            await getattr(prod, verb)(int(value))
+        await asyncio.sleep(PROMPT)
+
+
+async def compact(etcd):
+    await etcd.put("x")
+    await etcd.compact((await etcd.range("x")).revision)
+
+
+HISTORIES = {
+    "publish 11, publish 2O, publish 3O": "rollback shop 2 --env prod",
+    "publish 11, rollback 1, publish 2O": "rollback shop 3 --env prod",
+    "publish 11, promote 1, publish 2O": "rollback shop 1 --env prod",
+    "canary-b 11, publish 2O": "rollback shop 1 --env prod",
+    "canary-a 11, end_trial 2, publish 2O": "rollback shop 1 --env prod",
+    "canary-b 11, promote 2, publish 2O": "rollback shop 2 --env prod",
+    "publish 2O, canary-b 11": "rollback shop 1 --env prod",
+    "publish 2O, canary-a 3O": "rollback shop 1 --env prod",
+    "canary-a 2O": "end-trial shop 2 --env prod",
+    "canary-a 11, default 2O": "rollback shop 1",
+    "default 2O, publish 11": "rollback shop 1",
+    "default 2O, publish 2O": "rollback shop 1 && pinwheel settings rollback shop 1 --env prod",
+}
+"""The steps that follow a valid release in each environment, and the command that repairs them."""
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+@pytest.mark.parametrize("steps", HISTORIES)
+async def test_a_new_instance_gets_what_a_running_one_kept(etcd, steps, is_compacted):
+    await play(etcd, "default 1, publish 10")
+    async with settings(etcd, report=is_compacted) as running:
+        await play(etcd, steps)
+        await asyncio.sleep(REPORTED)
+        if is_compacted:
+            await compact(etcd)
+        async with settings(etcd) as new:
+            for name in ("current", "releases", "source", "last_error"):
+                assert getattr(new, name) == getattr(running, name)
+        with pytest.raises(SettingsError) as caught:
+            await settings(etcd, start_on_last_valid=False).open()
+        assert str(caught.value).endswith(f"run: pinwheel settings {HISTORIES[steps]}")
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+@pytest.mark.parametrize(
+    "steps",
+    [
+        "publish 11, publish 2O, delete 2",
+        "canary-a 11, publish 2O",
+        "canary-b 11, canary-a 2O",
+        "publish 2O, delete 2",
+    ],
+)
+async def test_deleted_releases_and_canaries_are_skipped(etcd, steps, is_compacted):
+    await play(etcd, f"publish 10, {steps}")
+    if is_compacted:
+        await compact(etcd)
+    async with settings(etcd) as new:
+        assert new.current.size == 10
+
+
+async def test_the_instance_warns_reports_and_follows_later_releases(etcd, logged):
+    await play(etcd, "publish 10, publish 2O")
+    async with settings(etcd) as new:
+        (warning,) = [each for each in logged if each["event"] == "settings_fallback"]
+        assert "the newest valid release is 1 of shop/prod" in warning["reason"]
+        (user,) = await until(etcd.releases("shop", env="prod").users, REPORTED)
+        assert (user.releases, user.trouble[:5]) == ({"shop/prod": 1}, "size:")
+        await play(etcd, "publish 3O")
+        assert new.current.size == 10
+        await play(etcd, "publish 30")
+        assert (new.current.size, new.last_error) == (30, "")
+
+
+async def test_the_history_replaces_an_older_cache_file(etcd, tmp_path):
+    path = tmp_path / "cache.json"
+    await play(etcd, "publish 10")
+    async with settings(etcd, cache_file=path):
+        pass
+    await play(etcd, "publish 11, publish 2O")
+    for use_history, expected in [
+        (False, (10, "copy")),
+        (True, (11, "etcd")),
+        (False, (11, "copy")),
+    ]:
+        async with settings(etcd, cache_file=path, start_on_last_valid=use_history) as new:
+            assert (new.current.size, new.source) == expected
+    await play(etcd, "delete 1, delete 2")
+    async with settings(etcd, cache_file=path) as new:
+        assert (new.current.size, new.source) == (11, "copy")
+
+
+async def test_secrets_are_resolved_once_and_retried_later(etcd):
+    known, asked = {"old": 10}, []
+
+    def resolve(name):
+        asked.append(name)
+        return known[name]
+
+    await play(etcd, "publish secret://old, publish secret://new, publish secret://new")
+    async with settings(etcd, resolve=resolve) as new:
+        assert (new.current.size, asked) == (10, ["new", "old"])
+        known["new"] = 20
+        await new.wait_for(lambda now: now.size == 20, timeout=INVALID_RETRY_SECONDS + PROMPT)
+
+
+@pytest.mark.parametrize("use_history", [False, True])
+@pytest.mark.parametrize("steps", ["publish 2O", "default 1, canary-b 10, publish 2O"])
+async def test_without_a_valid_release_the_error_is_unchanged(etcd, steps, use_history):
+    await play(etcd, steps)
+    with pytest.raises(SettingsError, match=ORIGINAL_ERROR):
+        await settings(etcd, start_on_last_valid=use_history).open()
+
+
+async def test_an_environment_with_only_an_invalid_canary_obeys_require_env(etcd):
+    await play(etcd, "default 1, canary-a 2O")
+    async with settings(etcd) as new:
+        assert new.releases == {"shop/default": 1}
+    with pytest.raises(SettingsError, match=ORIGINAL_ERROR):
+        await settings(etcd, require_env=True).open()
+
+
+@pytest.mark.parametrize("use_history", [False, True])
+async def test_an_unreachable_history_leaves_the_error_unchanged(
+    cluster, connect, direct, use_history
+):
+    def resolve(name):
+        cluster.isolate(cluster.app)
+        return TYPO
+
+    await play(direct, "publish 10, publish secret://size")
+    new = settings(connect(timeout=2), resolve=resolve, start_on_last_valid=use_history)
+    with raises_after(2, SettingsError, match=ORIGINAL_ERROR) as caught:
+        await new.open()
+    assert (type(caught.value), vars(caught.value)) == (SettingsError, {})
+    assert caught.value.__cause__ is None
+
+
+@pytest.mark.parametrize("use_history", [False, True])
+async def test_a_forbidden_history_leaves_the_error_unchanged(connect, direct, use_history):
+    await play(direct, "publish 10, publish 2O")
+    await direct.auth.add_role("app")
+    for key in ("default/current", "prod/current", "prod/releases/0000000002"):
+        await direct.auth.grant_permission("app", f"settings/shop/{key}", write=False)
+    for name in ("root", "app"):
+        await direct.auth.add_user(name, "secret")
+        await direct.auth.grant_role(name, name)
+    await direct.auth.enable()
+    etcd = connect(username="app", password="secret")
+    with pytest.raises(PermissionDenied):
+        await etcd.releases("shop", env="prod").get(1)
+    with pytest.raises(SettingsError, match=ORIGINAL_ERROR):
+        await settings(etcd, start_on_last_valid=use_history).open()
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+async def test_the_cost_does_not_grow_with_the_history(connect, direct, is_compacted):
+    etcd = connect(interceptors=[costs := ReadCosts()])
+    startup_reads = 3
+    await play(direct, ", ".join(["publish 2O"] * (MAX_READS + 10)))
+    if is_compacted:
+        await compact(direct)
+    with pytest.raises(SettingsError, match=ORIGINAL_ERROR):
+        await settings(etcd).open()
+    assert sum(costs.loaded) <= startup_reads + MAX_READS
+    await play(direct, "publish 10, publish 2O")
+    costs.reads.clear()
+    async with settings(etcd):
+        assert len(costs.reads) == startup_reads + 5
+
+
+async def test_the_option_must_be_a_boolean(etcd):
+    with pytest.raises(InvalidArgument, match="start_on_last_valid"):
+        settings(etcd, start_on_last_valid="no")
