@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final
 
 import click
 
+from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Release, layers
 from ....client.recipes.configuration.values import DEFAULT_ENV
 from ....client.sync.recipes.release_reader import ReleaseReader
@@ -35,6 +37,15 @@ def releases_of(session: Session, app: str, env: str) -> Releases:
     """Return an application's releases, after rejecting an unsupported output format."""
     wants_json(session.out)
     return session.etcd.releases(app, dict, env=env)
+
+
+def active_values(releases: Releases) -> Mapping[str, Any]:
+    """Return the values of the active release, to compare a change with."""
+    try:
+        active = releases.current()
+    except SettingsError:  # An unreadable release must not prevent its own replacement.
+        return {}
+    return active.values if active else {}
 
 
 def find_release(session: Session, app: str, env: str, number: int | None) -> Release:

@@ -8,10 +8,12 @@ from typing import Final
 import click
 
 from ....client.recipes.configuration.file_options import FileOptions
+from ....client.recipes.configuration.release import Release
 from ...exits import BadArguments
 from ...flags import Verb
 from ...session import Session, with_session
 from .arguments import (
+    active_values,
     app_argument,
     author_option,
     check_env,
@@ -21,8 +23,9 @@ from .arguments import (
     releases_of,
     require_env_option,
 )
+from .checks import CheckedReleases, Checks, with_checks
 from .files import read_for_publishing, with_file_options
-from .reports import ACTIVE_STATE, canary_scope, report_ended, report_state
+from .reports import ACTIVE_STATE, canary_scope, report_dry_run, report_ended, report_state
 
 
 def _parse_labels(_: click.Context, __: click.Parameter, words: Sequence[str]) -> dict[str, str]:
@@ -61,6 +64,7 @@ _percent_option: Final = click.option(
 @comment_option
 @author_option
 @with_file_options
+@with_checks
 @with_session
 def trial(
     session: Session,
@@ -73,9 +77,10 @@ def trial(
     comment: str | None,
     author: str | None,
     options: FileOptions,
+    checks: Checks,
 ) -> None:
     """Publish the settings in FILE to a fixed subset of the instances of APP."""
-    releases = releases_of(session, app, env)
+    releases = CheckedReleases(session, app, env, checks)
     values = read_for_publishing(file, options)
     check_env(session, app, env, required=require_env)
     release = releases.start_trial(
@@ -85,7 +90,10 @@ def trial(
         author=author,
         comment=comment or "",
     )
-    _report_canary(session, release.number, labels, percent)
+    if checks.dry_run:
+        _report_planned_canary(session, releases, release, labels, percent)
+    else:
+        _report_canary(session, release.number, labels, percent)
 
 
 @click.command(cls=Verb, short_help="Change which instances run a canary release.")
@@ -94,28 +102,46 @@ def trial(
 @env_option
 @_label_option
 @_percent_option
+@with_checks
 @with_session
 def widen(
-    session: Session, app: str, number: int, env: str, labels: Mapping[str, str], percent: float
+    session: Session,
+    app: str,
+    number: int,
+    env: str,
+    labels: Mapping[str, str],
+    percent: float,
+    checks: Checks,
 ) -> None:
     """Change which instances run the canary release NUMBER.
 
     Raising the percentage keeps the instances that were already selected. The labels replace the
     canary's current ones, so repeat those that still apply.
     """
-    releases_of(session, app, env).widen_trial(number, labels=labels, percent=percent)
-    _report_canary(session, number, labels, percent)
+    releases = CheckedReleases(session, app, env, checks)
+    releases.validate(number)
+    releases.widen_trial(number, labels=labels, percent=percent)
+    if checks.dry_run:
+        _report_planned_canary(session, releases, releases.get(number), labels, percent)
+    else:
+        _report_canary(session, number, labels, percent)
 
 
 @click.command(cls=Verb, short_help="Activate a canary release for all instances.")
 @app_argument
 @number_argument
 @env_option
+@with_checks
 @with_session
-def promote(session: Session, app: str, number: int, env: str) -> None:
+def promote(session: Session, app: str, number: int, env: str, checks: Checks) -> None:
     """Activate release NUMBER for all instances, and end the canaries of earlier releases."""
-    releases = releases_of(session, app, env)
+    releases = CheckedReleases(session, app, env, checks)
+    releases.validate(number)
     before = releases.trials()
+    if checks.dry_run:
+        ended = [canary for canary in before if canary.release < number]
+        report_dry_run(session.out, active_values(releases), releases.get(number), "active", ended)
+        return
     releases.promote(number)
     remaining = {number, *(canary.release for canary in releases.trials())}
     report_state(session.out, number, ACTIVE_STATE, f"Release {number} is active.")
@@ -144,6 +170,17 @@ def _report_canary(
 ) -> None:
     sentence = f"Release {number} is a canary on {canary_scope(labels, percent)}."
     report_state(session.out, number, "on trial", sentence)
+
+
+def _report_planned_canary(
+    session: Session,
+    releases: CheckedReleases,
+    release: Release,
+    labels: Mapping[str, str],
+    percent: float,
+) -> None:
+    state = f"a canary on {canary_scope(labels, percent)}"
+    report_dry_run(session.out, active_values(releases), release, state)
 
 
 COMMANDS: Final = (trial, widen, promote, end_trial)

@@ -2,29 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Sequence
+from typing import Final
 
 import click
 
-from ....client.errors import SettingsError
 from ....client.recipes.configuration.file_options import FileOptions
 from ....client.recipes.configuration.release import Layer
 from ....client.sync.recipes.release_reader import ReleaseReader
-from ....client.sync.recipes.releases import Releases
 from ...flags import Verb
 from ...output import stderr
 from ...session import Session, with_session
 from .arguments import (
+    active_values,
     app_argument,
     author_option,
     check_env,
     comment_option,
     env_option,
     number_argument,
-    releases_of,
     require_env_option,
 )
+from .checks import CheckedReleases, Checks, with_checks
 from .files import read_for_publishing, with_file_options
 from .reports import report_published
 
@@ -45,6 +44,7 @@ _based_on_option: Final = click.option(
 @author_option
 @_based_on_option
 @with_file_options
+@with_checks
 @with_session
 def publish(
     session: Session,
@@ -56,17 +56,20 @@ def publish(
     author: str | None,
     based_on: int | None,
     options: FileOptions,
+    checks: Checks,
 ) -> None:
     """Publish the settings in FILE to all instances of APP.
 
-    The release replaces all settings of the environment, and ends its canaries.
+    The release replaces all settings of the environment, and ends its canaries. Only --model
+    validates it. That flag imports a pydantic model, a dataclass or a TypedDict from an installed
+    module or from the current directory, as in --model billing=billing.config:Settings.
     """
-    releases = releases_of(session, app, env)
+    releases = CheckedReleases(session, app, env, checks)
     values = read_for_publishing(file, options)
     check_env(session, app, env, required=require_env)
-    before = _active_values(releases)
+    before = active_values(releases)
     release = releases.publish(values, author=author, comment=comment or "", based_on=based_on)
-    report_published(session.out, before, release)
+    report_published(session.out, before, release, dry_run=checks.dry_run)
 
 
 @click.command(cls=Verb, short_help="Copy settings from one environment to another.")
@@ -93,6 +96,7 @@ def publish(
 @author_option
 @_based_on_option
 @require_env_option
+@with_checks
 @with_session
 def copy(
     session: Session,
@@ -106,6 +110,7 @@ def copy(
     comment: str | None,
     author: str | None,
     based_on: int | None,
+    checks: Checks,
 ) -> None:
     """Publish the settings of APP from one environment as a new release in another.
 
@@ -116,10 +121,10 @@ def copy(
       pinwheel settings diff billing prod staging
       pinwheel settings copy billing --from staging --to prod --exclude db.host
     """
-    releases = releases_of(session, app, target)
+    releases = CheckedReleases(session, app, target, checks)
     if require_env:
         check_env(session, app, target, required=True)
-    before = _active_values(releases)
+    before = active_values(releases)
     release = releases.copy_from(
         source,
         number,
@@ -130,10 +135,11 @@ def copy(
         based_on=based_on,
     )
     if release.number == 1:  # A misspelled target would otherwise look like a deployment.
-        created = f"{app!r} had no releases in {target!r}, so this created the environment"
+        verb = "would create" if checks.dry_run else "created"
+        created = f"{app!r} had no releases in {target!r}, so this {verb} the environment"
         missing = ReleaseReader(session.etcd, [Layer(app, target)]).missing_env()
         stderr.warning(f"{created}; other {missing.hint}")
-    report_published(session.out, before, release)
+    report_published(session.out, before, release, dry_run=checks.dry_run)
 
 
 @click.command(cls=Verb, short_help="Roll back to an earlier release.")
@@ -142,22 +148,22 @@ def copy(
 @env_option
 @comment_option
 @author_option
+@with_checks
 @with_session
 def rollback(
-    session: Session, app: str, number: int, env: str, comment: str | None, author: str | None
+    session: Session,
+    app: str,
+    number: int,
+    env: str,
+    comment: str | None,
+    author: str | None,
+    checks: Checks,
 ) -> None:
     """Publish the settings of release NUMBER again, as a new release."""
-    releases = releases_of(session, app, env)
-    before = _active_values(releases)
-    report_published(session.out, before, releases.rollback(number, author=author, comment=comment))
-
-
-def _active_values(releases: Releases) -> Mapping[str, Any]:
-    try:
-        active = releases.current()
-    except SettingsError:  # An unreadable release must not prevent its own replacement.
-        return {}
-    return active.values if active else {}
+    releases = CheckedReleases(session, app, env, checks)
+    before = active_values(releases)
+    release = releases.rollback(number, author=author, comment=comment)
+    report_published(session.out, before, release, dry_run=checks.dry_run)
 
 
 COMMANDS: Final = (publish, copy, rollback)

@@ -17,13 +17,32 @@ ACTIVE_STATE: Final = "in force"
 """The ``state`` of the active release in JSON output, which scripts rely on."""
 
 
-def report_published(out: Output, before: Mapping[str, Any], release: Release) -> None:
+def report_published(
+    out: Output, before: Mapping[str, Any], release: Release, *, dry_run: bool = False
+) -> None:
     """Print the new active release, and how it differs from the previous settings."""
+    if dry_run:
+        report_dry_run(out, before, release, "active", release.ended_trials)
+        return
     if wants_json(out):
         out.json(asdict(release))
         return
     out.line(f"Release {release.number} is active.")
     report_ended(out, release.ended_trials)
+    report_differences(out, before, release.values)
+
+
+def report_dry_run(
+    out: Output,
+    before: Mapping[str, Any],
+    release: Release,
+    state: str,
+    ended: Iterable[Canary] = (),
+) -> None:
+    """Print what a command would change. JSON output has only the differences, as for ``diff``."""
+    if not wants_json(out):
+        out.line(one_line(f"Dry run. Release {release.number} would be {state}."))
+        report_ended(out, ended, "Would end")
     report_differences(out, before, release.values)
 
 
@@ -35,11 +54,11 @@ def report_state(out: Output, number: int, state: str, sentence: str) -> None:
         out.line(one_line(sentence))
 
 
-def report_ended(out: Output, canaries: Iterable[Canary]) -> None:
+def report_ended(out: Output, canaries: Iterable[Canary], verb: str = "Ended") -> None:
     """Print the canaries that ended because another release became active."""
     for canary in () if wants_json(out) else canaries:
         scope = canary_scope(canary.labels, canary.percent)
-        out.line(one_line(f"Ended the canary of release {canary.release} on {scope}."))
+        out.line(one_line(f"{verb} the canary of release {canary.release} on {scope}."))
 
 
 def report_differences(out: Output, before: Mapping[str, Any], after: Mapping[str, Any]) -> None:
