@@ -42,7 +42,8 @@ class AsyncServiceChannel(grpc.aio.Channel):
     """A ``grpc.aio.Channel`` that balances calls across the instances of a service.
 
     Create it with :meth:`.AsyncServices.grpc_channel` and use it in ``async with``. Each instance
-    has its own connection, which stays open when other instances join or leave. The first call
+    has its own connection, which stays open when other instances join or leave, until the first
+    client-streaming call. After that, each change reconnects to all instances. The first call
     starts connecting.
     """
 

@@ -4,7 +4,11 @@ grpcio cannot change a channel's addresses, and channels share connections only 
 identical. So each address has a *direct* channel, which no change to another instance affects.
 
 gRPC moves a call to another instance only within a channel. :class:`CallRoute` does that between
-channels where it can. Other calls that may have to wait use a *combined* channel to all addresses.
+channels where it can, and uses a *combined* channel to all addresses while no instance is ready.
+
+Other calls need a combined channel. On a direct one they would fail if its instance had just
+stopped, and the blocking grpcio would run a thread for each channel that has such a call. After the
+first of them, all calls use combined channels, so that no instance has two connections.
 """
 
 from __future__ import annotations
@@ -242,7 +246,7 @@ class PresentChannels(Generic[C]):
         self.is_split = False
         """Whether the direct channels differ from the combined ones."""
         self._is_direct_in_use = False
-        self._keeps_combined = False
+        self._is_combined_only = False
         self._is_closed = False
 
     def close(self) -> None:
@@ -253,52 +257,50 @@ class PresentChannels(Generic[C]):
     def lead_to(self, routes: Routes) -> None:
         """Route new calls to these targets. With no targets, calls raise NoInstancesToCall."""
         with self._lock:
-            direct, combined = Routes() if self._is_closed else routes
-            if has_changed := combined != self._combined_targets:
-                self._keeps_combined = False
-            self._combined_targets, self.is_split = combined, direct != combined
-            earlier = self._present
-            self._present = {each: earlier.get(each) or self._open(each) for each in direct}
-            self._rotation = list(self._present.values())
-            for target in earlier.keys() - self._present.keys():
-                self._retire(earlier[target])
-            # Until a direct channel is in use, connecting would leave sockets to share with a fork.
-            if self._is_direct_in_use:
-                for target in self._present.keys() - earlier.keys():
-                    self._state(self._present[target].channel, True)
-            if self._combined:
-                is_needed = has_changed or self._keeps_combined or self._ready() is None
-                self._retire_combined(keep=combined if is_needed else ())
+            self._apply(Routes() if self._is_closed else routes)
         self._close_unused()
 
-    def begin(self, *, needs_all: bool = False) -> tuple[ChannelUse[C], bool]:
+    def _apply(self, routes: Routes) -> None:
+        combined = routes.combined
+        direct = combined if self._is_combined_only else routes.direct
+        has_changed = combined != self._combined_targets
+        self._combined_targets, self.is_split = combined, direct != combined
+        earlier = self._present
+        self._present = {
+            each: earlier.get(each) or self._combined.pop(each, None) or self._open(each)
+            for each in direct
+        }
+        self._rotation = list(self._present.values())
+        for target in earlier.keys() - self._present.keys():
+            self._retire(earlier[target])
+        # Until a direct channel is in use, connecting would leave sockets to share with a fork.
+        if self._is_direct_in_use and self.is_split:
+            for target in self._present.keys() - earlier.keys():
+                self._state(self._present[target].channel, True)
+        if self._combined:
+            self._retire_combined(keep=combined if has_changed or self._ready() is None else ())
+
+    def begin(self, *, is_movable: bool = True) -> tuple[ChannelUse[C], bool]:
         """Pick a channel for a call, and count the call as in flight. Raises NoInstancesToCall.
 
         Returns the channel, and whether it leaves out instances that a combined channel has.
-        ``needs_all`` asks for a combined channel, which then stays open until the next change.
         """
         with self._lock:
             self._require_instances()
-            self._keeps_combined |= needs_all
-            index = None if needs_all and self.is_split else self._ready()
+            if not (is_movable or self._is_combined_only):
+                self._is_combined_only = True
+                self._apply(Routes(combined=self._combined_targets))
+            index = self._ready()
             if index is None:
-                use = self._pick_combined(try_to_connect=needs_all)
+                use = self._pick_combined()
             else:
                 use, self._next_index = self._rotation[index], index + 1
-                if self._combined and not self._keeps_combined:
+                if self._combined:
                     self._retire_combined(keep=())
             use.calls += 1
             is_direct = index is not None and self.is_split
         self._close_unused()
         return use, is_direct
-
-    def replace(self, use: ChannelUse[C]) -> None:
-        """Retire a direct channel that has a call in flight, and open another to its target."""
-        with self._lock:
-            if self._present.get(use.target) is use:
-                self._present[use.target] = self._open(use.target)
-                self._rotation = list(self._present.values())
-                self._retire(use)
 
     def is_connecting(self) -> bool:
         """Return whether to wait for a direct channel, rather than connect a combined one too."""
@@ -361,7 +363,7 @@ class PresentChannels(Generic[C]):
                 return index
         return None
 
-    def _pick_combined(self, try_to_connect: bool) -> ChannelUse[C]:
+    def _pick_combined(self) -> ChannelUse[C]:
         """Pick the combined channel in the best state, by round robin among equals."""
         for target in self._combined_targets:
             if target not in self._present and target not in self._combined:
@@ -371,7 +373,7 @@ class PresentChannels(Generic[C]):
         self._next_combined += 1
         return min(
             uses[first:] + uses[:first],
-            key=lambda use: _BEST_FIRST.index(self._state(use.channel, try_to_connect)),
+            key=lambda use: _BEST_FIRST.index(self._state(use.channel, False)),
         )
 
     def _retire_combined(self, keep: Sequence[Target]) -> None:
@@ -409,7 +411,7 @@ class CallRoute(Generic[C]):
         timeout, waits = arguments.get(TIMEOUT), arguments.get(WAIT_FOR_READY)
         self._deadline = None if timeout is None else environment.monotonic() + timeout
         self._waits = present.config.waits_for_ready if waits is None else bool(waits)
-        self.use, self.is_direct = present.begin(needs_all=self._waits and not is_movable)
+        self.use, self.is_direct = present.begin(is_movable=is_movable)
 
     def arguments(self) -> Arguments:
         """Return the arguments for an attempt on the current channel."""
@@ -432,21 +434,14 @@ class CallRoute(Generic[C]):
         return self.is_direct and not self._present.is_ready(self.use)
 
     def was_not_sent(self, code: grpc.StatusCode, details: str | None) -> bool:
-        """Return whether a failed attempt certainly did not reach its instance."""
-        return self.found_no_connection(code, details) and self.has_lost_connection()
-
-    def found_no_connection(self, code: grpc.StatusCode, details: str | None) -> bool:
-        """Return whether a status says that the attempt's direct channel had no connection.
+        """Return whether a failed attempt certainly did not reach its instance.
 
         A server can relay the same error from its own backend, but not with its own address.
         """
-        if code is not grpc.StatusCode.UNAVAILABLE or not self.is_direct:
+        if code is not grpc.StatusCode.UNAVAILABLE or not self.has_lost_connection():
             return False
         details = unquote(details or "")
         return details.startswith(UNSENT) and f" {self.use.target.addresses}: " in details
-
-    def replace_channel(self) -> None:
-        self._present.replace(self.use)
 
     def move(self) -> bool:
         """Pick a channel again. If none is left, keep the current one and return False."""

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import threading
-import weakref
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from functools import partial
 from types import TracebackType
 from typing import Any, Final, Self, TypeAlias
 
@@ -16,9 +14,7 @@ from ....base import environment
 from ...recipes.discovery.channel import (
     FAILED,
     MAX_POLL_SECONDS,
-    MIN_POLL_SECONDS,
     RESOLVE_SECONDS,
-    SETTLE_SECONDS,
     Arguments,
     CallRoute,
     PresentChannels,
@@ -42,7 +38,8 @@ class ServiceChannel(grpc.Channel):
     """A ``grpc.Channel`` that balances calls across the instances of a service.
 
     Create it with :meth:`.Services.grpc_channel`. Each instance has its own connection, which stays
-    open when other instances join or leave. The first call starts connecting.
+    open when other instances join or leave, until the first ``future()`` or streaming call. After
+    that, each change reconnects to all instances. The first call starts connecting.
     """
 
     def __init__(
@@ -149,17 +146,16 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
 
     def _finish(self, form: str, arguments: Arguments) -> Any:
         """Make a call that is complete when it returns."""
-        is_movable = self._arity == "unary_unary"
-        route = CallRoute(self._present, arguments, is_movable)
+        route = CallRoute(self._present, arguments, is_movable=self._arity == "unary_unary")
         try:
             while True:
-                if is_movable and route.is_fallback():
+                if route.is_fallback():
                     self._wait_for_connection(route)
                     route.move()
                 try:
                     return self._attempt(form, route)
                 except grpc.RpcError as error:
-                    if not (is_movable and _was_not_sent(error, route) and route.move()):
+                    if not (_was_not_sent(error, route) and route.move()):
                         raise
         finally:
             route.end()
@@ -169,19 +165,12 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
         route = CallRoute(self._present, arguments, is_movable=False)
         try:
             started = self._attempt(form, route)
-            # A stream of requests cannot start again, because gRPC has begun to consume it.
-            while (
-                self._arity.startswith("unary") and _was_too_late(started, route) and route.move()
-            ):
-                started = self._attempt(form, route)
-            # A weak reference, because gRPC cancels a call that the application drops.
-            end = partial(_end_call, weakref.ref(started), route)
-            is_active = started.add_callback(end)
+            is_active = started.add_callback(route.end)
         except BaseException:
             route.end()
             raise
         if not is_active:
-            end()
+            route.end()
         return started
 
     def _attempt(self, form: str, route: CallRoute[grpc.Channel]) -> Any:
@@ -213,28 +202,6 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
 
 def _was_not_sent(call: object, route: CallRoute[grpc.Channel]) -> bool:
     return isinstance(call, grpc.Call) and route.was_not_sent(call.code(), call.details())
-
-
-def _end_call(started: Callable[[], object], route: CallRoute[grpc.Channel]) -> None:
-    """End a call, and replace its channel if gRPC may have left the call's reads pending.
-
-    If a connection breaks under a new call and gRPC's own retry finds no other, gRPC reports the
-    status but may never complete the reads. Only closing the channel releases them.
-    """
-    call = started()
-    if isinstance(call, grpc.Call) and route.found_no_connection(call.code(), call.details()):
-        route.replace_channel()
-    route.end()
-
-
-def _was_too_late(call: Any, route: CallRoute[grpc.Channel]) -> bool:
-    """Return whether a call that has just started missed its connection, and was not sent."""
-    deadline = environment.monotonic() + SETTLE_SECONDS
-    while route.has_lost_connection() and environment.monotonic() < deadline:
-        if not call.is_active():
-            return _was_not_sent(call, route)
-        sleep(MIN_POLL_SECONDS)
-    return False
 
 
 _STATES: Final = {state.value[0]: state for state in grpc.ChannelConnectivity}

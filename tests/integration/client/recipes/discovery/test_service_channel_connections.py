@@ -258,8 +258,9 @@ async def test_the_state_is_that_of_the_best_connection(serve, dead_port):
             channel.get_state()
 
 
-@both_apis
-@pytest.mark.parametrize("form", ["unary", "future", "stream"])
+@pytest.mark.parametrize(
+    ("is_async", "form"), [(False, "unary"), (True, "unary"), (True, "stream")]
+)
 @pytest.mark.parametrize("waits", [None, True])
 async def test_a_call_moves_if_its_instance_stops_as_it_is_picked(
     is_async, form, waits, serve, dead_port, monkeypatch
@@ -278,17 +279,15 @@ async def test_a_call_moves_if_its_instance_stops_as_it_is_picked(
         await eventually_async(lambda: present._state(dead.channel, True) is FAILED)
         stale, ready = [present._rotation.index(dead)], PresentChannels._ready
         monkeypatch.setattr(present, "_ready", lambda: stale.pop() if stale else ready(present))
-        monkeypatch.setattr(f"{ServiceChannel.__module__}.SETTLE_SECONDS", WAIT_SECONDS)
         monkeypatch.setattr(f"{AsyncServiceChannel.__module__}.SETTLE_SECONDS", WAIT_SECONDS)
         create = caller.channel.unary_stream if form == "stream" else caller.channel.unary_unary
         method = create(METHOD, request_serializer=str.encode)
-        start = method.future if form == "future" and not is_async else method
         metadata = iter([("user", "ann")])
-        call = start("once", timeout=WAIT_SECONDS, metadata=metadata, wait_for_ready=waits)
+        call = method("once", timeout=WAIT_SECONDS, metadata=metadata, wait_for_ready=waits)
         if form == "stream":
-            (response,) = [each async for each in call] if is_async else call
+            (response,) = [each async for each in call]
         else:
-            response = await call if is_async else call.result() if form == "future" else call
+            response = await call if is_async else call
     assert (response, received) == (b"once", [(b"", None), (b"once", "ann")])
 
 
@@ -465,21 +464,29 @@ async def test_a_stream_times_out_on_a_channel_that_closes_after_it(dead_port):
         assert ended.wait(WAIT_SECONDS)
 
 
-async def test_a_stream_that_finds_no_connection_closes_its_channel(serve, dead_port, monkeypatch):
-    async with Caller(False, [dead_port(), *serve([0])]) as caller:
+@pytest.mark.parametrize("form", ["future", "stream"])
+async def test_futures_and_streams_share_one_thread_and_one_connection_per_instance(form, serve):
+    released = threading.Event()
+    ports = serve([0] * 8, lambda *_: b"%d" % released.wait(WAIT_SECONDS))
+    async with Caller(False, ports) as caller:
+        released.set()
         await caller.call()
-        present = caller.channel._present
-        (dead,) = (each for each in present._rotation if not present.is_ready(each))
-        await eventually_async(lambda: present._state(dead.channel, True) is FAILED)
-        stale, ready = [present._rotation.index(dead)], PresentChannels._ready
-        monkeypatch.setattr(present, "_ready", lambda: stale.pop() if stale else ready(present))
-        monkeypatch.setattr(f"{ServiceChannel.__module__}.SETTLE_SECONDS", 0)
-        monkeypatch.setattr(dead.channel, "close", close := MagicMock(wraps=dead.channel.close))
-        with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
-            next(caller.channel.unary_stream(METHOD)(b""))
-        await eventually_async(lambda: close.called)
-        assert [each.target for each in present._rotation].count(dead.target) == 1
-        assert await caller.call()
+        await connections(ports, len(ports))
+        released.clear()
+        channel, before = caller.channel, set(threading.enumerate())
+        is_future = form == "future"
+        start = channel.unary_unary(METHOD).future if is_future else channel.unary_stream(METHOD)
+        calls = [start(b"", WAIT_SECONDS) for _ in range(2 * len(ports))]
+
+        def new_threads():
+            started = set(threading.enumerate()) - before
+            return [each for each in started if not each.name.startswith("server")]
+
+        await eventually_async(lambda: len(new_threads()) == 1)
+        released.set()
+        assert {call.result() if is_future else b"".join(call) for call in calls} == {b"1"}
+        await caller.call()
+        await connections(ports, len(ports))
 
 
 async def test_a_dropped_stream_is_canceled(dead_port):

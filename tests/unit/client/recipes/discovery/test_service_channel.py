@@ -228,16 +228,26 @@ def test_a_call_waits_while_a_direct_channel_may_connect(config, states, waits):
 )
 def test_wait_for_ready_never_waits_for_just_one_instance(config, arguments):
     channels = Channels(config, a=READY, b=FAILING)
-    fixed = CallRoute(channels.present, arguments, is_movable=False)
-    assert (fixed.use.channel, fixed.arguments()) == ("ab", arguments)
-    fixed.end()
     movable = CallRoute(channels.present, arguments, is_movable=True)
     assert movable.use.channel == "a"
     assert movable.arguments().get((4, "wait_for_ready")) is False
     channels.states["a"] = FAILING
     assert movable.move()
-    assert (movable.use, movable.arguments()) == (fixed.use, arguments)
-    assert not channels.closed
+    assert (movable.use.channel, movable.arguments()) == ("ab", arguments)
+    fixed = CallRoute(channels.present, arguments, is_movable=False)
+    assert (fixed.use, fixed.arguments()) == (movable.use, arguments)
+
+
+def test_after_a_call_that_cannot_move_all_calls_share_one_channel():
+    channels = Channels(a=READY, b=FAILING)
+    earlier, _ = channels.present.begin()
+    use, is_direct = channels.present.begin(is_movable=False)
+    assert (use.channel, is_direct, channels.closed) == ("ab", False, ["b"])
+    channels.present.end(earlier)
+    channels.lead_to("abc")
+    assert "abc" not in channels.woken, "a change connects only once there is a call"
+    assert channels.call() == "abc"
+    assert (channels.opened, channels.closed) == (["a", "b", "ab", "abc"], ["b", "a"])
 
 
 @pytest.mark.parametrize(
