@@ -100,6 +100,11 @@ class ProgressRequests:
         self._watchers.discard(watcher)
 
     @property
+    def is_reliable(self) -> bool:
+        """Whether the responses on this stream are known to advance its watches."""
+        return bool(self._in_order)
+
+    @property
     def is_wanted(self) -> bool:
         """Whether a live watch is waiting for progress. Others request it once they are live."""
         return any(watcher.state is WatcherState.LIVE for watcher in self._watchers)

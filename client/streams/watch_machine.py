@@ -126,6 +126,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             return batch, ()
         return batch, self._settle(now)
 
+    @property
+    def has_reliable_progress(self) -> bool:
+        return self._progress.is_reliable
+
     def ask_progress(self, watcher: Watcher, now: float) -> Actions[WatchRequest]:
         """Request progress for a watch. It arrives as a batch without events."""
         if watcher.state is WatcherState.ENDED:
