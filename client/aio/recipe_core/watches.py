@@ -32,6 +32,11 @@ def watch_after(
     return AsyncWatch(whole, options)
 
 
+def has_reliable_progress(opened: AsyncWatch) -> bool:
+    """Return whether a progress request is known to advance a watch, unlike with grpc-proxy."""
+    return opened._machine.has_reliable_progress
+
+
 def watch_key(
     core: AsyncRecipeCore,
     revision: int,

@@ -25,7 +25,7 @@ from ...keys import bytes_of, text_of, to_range
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
 from ...recipes.mirroring.key_dict import TextKey
-from ...recipes.mirroring.slices import slices
+from ...recipes.mirroring.slices import needs_slices, slices
 from ...results import KeyValue, RangeResult
 from ...runtime import events
 from ...runtime.async_background import Background
@@ -33,7 +33,7 @@ from ...runtime.async_waiting import call, call_back, check_callback, shielded, 
 from ...runtime.clock import monotonic
 from ...streams.watch import Resumption
 from ..recipe_core import AsyncRecipeCore, kv_of
-from ..recipe_core.watches import watch_after
+from ..recipe_core.watches import has_reliable_progress, watch_after
 from ..watch import AsyncWatch
 from .watch_loop import AsyncWatchLoop, follow_resets
 
@@ -176,23 +176,30 @@ class AsyncLiveView(Mapping[TextKey, V]):
         The cache may not reach that revision if the last writes were deletions or outside the
         prefix. But if it has every put and the same key count, it also has every deletion.
         """
-        load, known_revision = self._loads, self.revision
+        load, known_revision, watch = self._loads, self.revision, self._watch
+        # Slices take a round trip each, so they pay off only if progress can end the scan early
+        is_sliced = needs_slices(self._contents.count) and watch and has_reliable_progress(watch)
         latest = await self._kv.range(
-            self._prefix, prefix=True, limit=1, keys_only=True, timeout=seconds
+            self._prefix,
+            prefix=True,
+            limit=1,
+            sort_by=None if is_sliced else "mod_revision",
+            order=None if is_sliced else "descend",
+            keys_only=True,
+            timeout=seconds,
         )
         if latest.revision < known_revision:  # the read is linearizable, so this is a restore
             await self._discard_load(load)
-        scanned_load, last_put = -1, 0
+        scanned_load, last_put = -1, latest[0].mod_revision if latest.kvs else 0
         unread: list[tuple[bytes, bytes]] = []
         while True:
             version = self._version
             if not self._is_load_lost and self._covers(latest):
                 if self.revision >= latest.revision:
                     return
-                if scanned_load != self._loads:
+                if is_sliced and scanned_load != self._loads:
                     scanned_load, last_put, unread = self._loads, self.revision, self._slices()
-                    if len(unread) > 1:
-                        await self._request_progress()  # usually ends the scan after one slice
+                    await self._request_progress()  # usually ends the scan after one slice
                 if unread:
                     left = self._seconds_until(deadline)
                     try:

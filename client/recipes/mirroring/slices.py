@@ -15,6 +15,11 @@ MAX_SLICES: Final = 10
 """Each slice takes a round trip, during which the cache applies no events or ``sync()`` waits."""
 
 
+def needs_slices(count: int) -> bool:
+    """Return whether a range with this many keys has more than one slice."""
+    return count > SLICE_KEYS
+
+
 def slices(start: bytes, end: bytes, keys: Iterable[str]) -> list[tuple[bytes, bytes]]:
     """Split a range into consecutive ranges with equal shares of its known keys."""
     names = sorted(keys)

@@ -33,6 +33,11 @@ def watch_after(
     return Watch(whole, options)
 
 
+def has_reliable_progress(opened: Watch) -> bool:
+    """Return whether a progress request is known to advance a watch, unlike with grpc-proxy."""
+    return opened._machine.has_reliable_progress
+
+
 def watch_key(
     core: RecipeCore,
     revision: int,

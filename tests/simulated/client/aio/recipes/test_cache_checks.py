@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcd_pinwheel import WaitTimedOut
+from etcd_pinwheel import AsyncWatch, WaitTimedOut
 from etcd_pinwheel.client.aio.recipes.live_view import CHECK_INTERVAL_SECONDS
 from etcd_pinwheel.client.recipes.mirroring import slices
 from etcd_pinwheel.client.runtime.flow import Sleep
@@ -26,8 +26,13 @@ def small_slices(monkeypatch):
 
 @pytest.fixture
 def no_progress(monkeypatch):
-    """Let progress responses prove nothing, like those of etcd before 3.4.25."""
-    monkeypatch.setattr(progress, "answers_in_order", lambda _: False)
+    """Lose the progress requests of caches, as etcd does while a watch is lagging."""
+    monkeypatch.setattr(AsyncWatch, "request_progress", lambda _: asyncio.sleep(0))
+
+
+async def learn_version():
+    """Wait until the client knows whether progress is reliable."""
+    await asyncio.sleep(max(progress.REFRESH_SECONDS) + PROMPT)
 
 
 def delay_scans(call, proceed):
@@ -118,6 +123,7 @@ async def test_a_restore_that_has_caught_up_is_detected(
 async def test_sync_of_a_current_cache_does_not_scan(connect, direct):
     await fill(direct)
     async with connect(interceptors=[costs := ReadCosts()]).mirror("a/") as mirror:
+        await learn_version()
         costs.reads.clear()
         await mirror.sync()
         assert costs.loaded == [2]
@@ -126,9 +132,25 @@ async def test_sync_of_a_current_cache_does_not_scan(connect, direct):
         assert max(costs.loaded) == SLICE_KEYS
 
 
+@pytest.mark.parametrize("reason", ["small cache", "unreliable progress"])
+async def test_sync_takes_one_read_if_slices_gain_nothing(connect, direct, monkeypatch, reason):
+    if reason == "small cache":
+        monkeypatch.setattr(slices, "SLICE_KEYS", KEYS)
+    else:
+        monkeypatch.setattr(progress, "answers_in_order", lambda _: False)
+    await fill(direct)
+    async with connect(interceptors=[costs := ReadCosts()]).mirror("a/") as mirror:
+        await learn_version()
+        await write(direct, "x=")
+        costs.reads.clear()
+        await mirror.sync()
+        assert len(costs.reads) == 1
+
+
+@pytest.mark.parametrize("is_sliced", [False, True])
 @pytest.mark.parametrize("steps", ["a/0=1 x=", "a/9=1 a/0=1 x=", "a/4 a/new= x=", "a/4 x="])
 @pytest.mark.usefixtures("no_progress")
-async def test_sync_waits_for_events_that_are_held_up(etcd, direct, monkeypatch, steps):
+async def test_sync_waits_for_events_that_are_held_up(etcd, direct, monkeypatch, steps, is_sliced):
     await fill(direct)
     mirror = etcd.mirror("a/")
     apply_next = mirror._apply_next
@@ -139,6 +161,9 @@ async def test_sync_waits_for_events_that_are_held_up(etcd, direct, monkeypatch,
 
     monkeypatch.setattr(mirror, "_apply_next", slowly)
     async with mirror:
+        if is_sliced:
+            await learn_version()
+            await write(direct, "a/1=1")  # ends the current wait, so the next events are held up
         await write(direct, steps)
         await mirror.sync()
         assert dict(mirror) == {kv.key.decode(): kv.value for kv in await direct.get_prefix("a/")}
@@ -148,6 +173,7 @@ async def test_sync_waits_for_events_that_are_held_up(etcd, direct, monkeypatch,
 async def test_sync_survives_a_compaction_during_its_scan(connect, direct):
     await fill(direct)
     async with connect(interceptors=[interceptor(intercept=delay_scans)]).mirror("a/") as mirror:
+        await learn_version()
         await write(direct, "x=")
         syncing = asyncio.create_task(mirror.sync())
         await asyncio.sleep(PROMPT)
@@ -160,6 +186,7 @@ async def test_sync_of_a_quiet_cache_ends_with_the_watch_progress(connect, direc
     await fill(direct)
     interceptors = [costs := ReadCosts(), interceptor(intercept=delay_scans)]
     async with connect(interceptors=interceptors).mirror("a/") as mirror:
+        await learn_version()
         for _ in range(3):
             await write(direct, "x=")
             costs.reads.clear()
@@ -172,6 +199,7 @@ async def test_sync_of_a_quiet_cache_ends_with_the_watch_progress(connect, direc
 async def test_a_cache_still_checks_periodically_after_a_sync(connect, direct):
     await fill(direct)
     async with connect(interceptors=[costs := ReadCosts()]).mirror("a/") as mirror:
+        await learn_version()
         await write(direct, "x=")
         await mirror.sync()
         costs.reads.clear()
@@ -184,6 +212,7 @@ async def test_a_large_scan_has_few_slices_and_covers_every_key(connect, direct)
     keys = [b"a/" + first + b"%d" % n for first in (b"", b"\xc3", b"\xc3\xa9") for n in range(40)]
     await direct.put_many((key, "") for key in [b"a/", *keys])
     async with connect(interceptors=[costs := ReadCosts()]).mirror("a/") as mirror:
+        await learn_version()
         await write(direct, "x=")
         costs.reads.clear()
         await mirror.sync()
@@ -196,6 +225,7 @@ async def test_a_large_scan_has_few_slices_and_covers_every_key(connect, direct)
 async def test_sync_raises_wait_timed_out_during_its_scan(cluster, connect, direct, resets):
     await fill(direct)
     async with connect(interceptors=[interceptor(intercept=delay_scans)]).mirror("a/") as mirror:
+        await learn_version()
         await write(direct, "x=")
         syncing = asyncio.create_task(mirror.sync(timeout=2))
         await asyncio.sleep(PROMPT)
