@@ -8,8 +8,8 @@ Watching every arrival and departure would cost each participant one event per p
 waiter watches the list and as little else as it can:
 
 * The arrival that completes a round writes the list. The few before it watch for that arrival, in
-  case it hangs or crashes between its two writes. If they all do, each will either resume and write
-  the list, or expire and no longer count.
+  case it hangs or crashes between its two writes. In case they all do, the other waiters count the
+  arrivals twice per TTL, which is before the keys of those that hang can expire.
 * A round cannot end before any one of its participants has left, so a waiter for that end watches
   one participant at a time, at random. That takes about ln(count) events.
 * A large round has a baton, ``baton/<revision of the list in hex>``, which is attached to the lease

@@ -143,7 +143,7 @@ class AsyncDoubleBarrier:
     ) -> None:
         self._wait_seconds = wait_seconds("timeout", timeout)
         self._lease = kv_of(core).lease(ttl)
-        self._waiter = AsyncRoundWaiter(core, BarrierKeys(prefix, count))
+        self._waiter = AsyncRoundWaiter(core, BarrierKeys(prefix, count), ttl)
 
     @undone_by(lambda barrier, _: barrier._release())
     async def enter(self) -> Self:

@@ -35,6 +35,8 @@ FIRST_BACKOFF_SECONDS: Final = 0.05
 MAX_BACKOFF_SECONDS: Final = 10.0
 BRIEF_SECONDS: Final = 1.0
 """The timeout of a request that a wait can do without, so that an outage delays it little."""
+RECOUNT_FRACTION: Final = 0.5
+"""The interval between recounts, as a share of the TTL. A lease outlives a hang by more."""
 
 
 class AsyncWaiter:
@@ -129,9 +131,10 @@ class AsyncOpeningWaiter(AsyncWaiter):
 class AsyncRoundWaiter(AsyncWaiter):
     """One participant's view of a double barrier, from its arrival to the end of its round."""
 
-    def __init__(self, core: AsyncRecipeCore, keys: BarrierKeys) -> None:
+    def __init__(self, core: AsyncRecipeCore, keys: BarrierKeys, ttl_seconds: int) -> None:
         super().__init__(core, keys.prefix)
         self._keys = keys
+        self._recount_seconds = RECOUNT_FRACTION * ttl_seconds
         self.own_key = b""
         self._round = Round()
         """The latest known list, and later the round that this participant has entered."""
@@ -214,7 +217,7 @@ class AsyncRoundWaiter(AsyncWaiter):
             arrivals = await self._watch(self._keys.arrivals, seen.revision, WatchFilter.NODELETE)
             await self._wait(seen, [arrivals], changes=count - seen.count)
         else:
-            await self._wait(seen, [])
+            await self._wait(seen, [], recounts=True)
 
     async def _begin_round(self, members: list[bytes]) -> None:
         """Record the participants of a new round, unless another client has just done so."""
@@ -316,10 +319,26 @@ class AsyncRoundWaiter(AsyncWaiter):
             await self._wait(seen, [watch])
         self._watches.remove(watch)
 
-    async def _wait(self, seen: Arrivals, opened: list[AsyncWatch], changes: int = 1) -> None:
+    async def _next_events_or_enough(self) -> Sequence[WatchEvent]:
+        """Wait for events. There are also none once a recount finds enough arrivals."""
+        while (recount_at := monotonic() + self._recount_seconds) < self._deadline:
+            if (batch := await self._watches.next_batch(self._recount_seconds)) is not None:
+                return batch.events
+            if monotonic() < recount_at:  # a watch was closed
+                return ()
+            with suppress(Exception):  # the watches may still work
+                count = await self._kv.count(*self._keys.arrivals, timeout=self._seconds())
+                if count >= self._keys.count:
+                    return ()
+        return await self._next_events()
+
+    async def _wait(
+        self, seen: Arrivals, opened: list[AsyncWatch], changes: int = 1, *, recounts: bool = False
+    ) -> None:
         """Wait for changes, a new list, the loss of the own key or the deadline. End ``opened``."""
         self._is_waiting = True
-        while changes > 0 and (batch := await self._next_events()):
+        next_events = self._next_events_or_enough if recounts else self._next_events
+        while changes > 0 and (batch := await next_events()):
             for event in batch:
                 if event.kv.mod_revision <= seen.revision:
                     continue  # a watch that starts now may be on a member that is behind

@@ -144,7 +144,7 @@ class DoubleBarrier:
     ) -> None:
         self._wait_seconds = wait_seconds("timeout", timeout)
         self._lease = kv_of(core).lease(ttl)
-        self._waiter = RoundWaiter(core, BarrierKeys(prefix, count))
+        self._waiter = RoundWaiter(core, BarrierKeys(prefix, count), ttl)
 
     @undone_by(lambda barrier, _: barrier._release())
     def enter(self) -> Self:

@@ -36,6 +36,8 @@ FIRST_BACKOFF_SECONDS: Final = 0.05
 MAX_BACKOFF_SECONDS: Final = 10.0
 BRIEF_SECONDS: Final = 1.0
 """The timeout of a request that a wait can do without, so that an outage delays it little."""
+RECOUNT_FRACTION: Final = 0.5
+"""The interval between recounts, as a share of the TTL. A lease outlives a hang by more."""
 
 
 class Waiter:
@@ -124,9 +126,10 @@ class OpeningWaiter(Waiter):
 class RoundWaiter(Waiter):
     """One participant's view of a double barrier, from its arrival to the end of its round."""
 
-    def __init__(self, core: RecipeCore, keys: BarrierKeys) -> None:
+    def __init__(self, core: RecipeCore, keys: BarrierKeys, ttl_seconds: int) -> None:
         super().__init__(core, keys.prefix)
         self._keys = keys
+        self._recount_seconds = RECOUNT_FRACTION * ttl_seconds
         self.own_key = b""
         self._round = Round()
         """The latest known list, and later the round that this participant has entered."""
@@ -209,7 +212,7 @@ class RoundWaiter(Waiter):
             arrivals = self._watch(self._keys.arrivals, seen.revision, WatchFilter.NODELETE)
             self._wait(seen, [arrivals], changes=count - seen.count)
         else:
-            self._wait(seen, [])
+            self._wait(seen, [], recounts=True)
 
     def _begin_round(self, members: list[bytes]) -> None:
         """Record the participants of a new round, unless another client has just done so."""
@@ -311,10 +314,26 @@ class RoundWaiter(Waiter):
             self._wait(seen, [watch])
         self._watches.remove(watch)
 
-    def _wait(self, seen: Arrivals, opened: list[Watch], changes: int = 1) -> None:
+    def _next_events_or_enough(self) -> Sequence[WatchEvent]:
+        """Wait for events. There are also none once a recount finds enough arrivals."""
+        while (recount_at := monotonic() + self._recount_seconds) < self._deadline:
+            if (batch := self._watches.next_batch(self._recount_seconds)) is not None:
+                return batch.events
+            if monotonic() < recount_at:  # a watch was closed
+                return ()
+            with suppress(Exception):  # the watches may still work
+                count = self._kv.count(*self._keys.arrivals, timeout=self._seconds())
+                if count >= self._keys.count:
+                    return ()
+        return self._next_events()
+
+    def _wait(
+        self, seen: Arrivals, opened: list[Watch], changes: int = 1, *, recounts: bool = False
+    ) -> None:
         """Wait for changes, a new list, the loss of the own key or the deadline. End ``opened``."""
         self._is_waiting = True
-        while changes > 0 and (batch := self._next_events()):
+        next_events = self._next_events_or_enough if recounts else self._next_events
+        while changes > 0 and (batch := next_events()):
             for event in batch:
                 if event.kv.mod_revision <= seen.revision:
                     continue  # a watch that starts now may be on a member that is behind

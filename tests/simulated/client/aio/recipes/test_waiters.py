@@ -222,6 +222,16 @@ async def test_a_round_starts_although_the_last_arrivals_hang(etcd, hung):
     assert all(await done(tasks))
 
 
+@pytest.mark.parametrize("hung", [BACKUPS + 1, 12])
+async def test_a_round_starts_before_any_number_of_hung_arrivals_expire(etcd, hung):
+    ttl = 10
+    entering = await start(etcd.double_barrier("b", 1 + hung, ttl=ttl).enter())
+    assert await done([entering], 2 * ttl) == [False]
+    for _ in range(hung):
+        await plant(etcd, ARRIVED)
+    assert await done([entering], ttl / 2 + STEP) == [True]
+
+
 async def test_a_round_starts_when_arrivals_that_all_crashed_are_replaced(etcd):
     count = BACKUPS + 2
     tasks = [(await arrive(etcd, count))[1]]
@@ -264,7 +274,7 @@ async def carrier(etcd):
     return ARRIVED.encode() + b"%x" % baton.lease
 
 
-async def test_waiters_do_not_poll(connect):
+async def test_waiters_read_nothing_for_half_a_ttl(connect):
     calls = []
     etcd = connect(interceptors=[interceptor(before=calls.append)])
     *early, last = (await fill(etcd, LARGE)).values()
