@@ -171,7 +171,7 @@ async def _transact(
             seconds += caller.now() - sent
             attempt = await _back_off(turn, isolation, seconds, attempt.again(response))
     finally:
-        turn.leave()
+        turn.end()
 
 
 async def _back_off(

@@ -39,6 +39,10 @@ MAX_OVERTAKE_SECONDS: Final = 5.0
 """The longest time for which calls with shorter timeouts can overtake a waiter."""
 MAX_STREAK: Final = 8
 """The number of commits in a row after which a line leaves a gap for other writers."""
+MAX_LOSSES: Final = 2
+"""The number of conflicts in a row after which a holder continues without turns."""
+MAX_OUTSIDERS: Final = 2
+"""The number of calls of one line that may do so at a time."""
 
 
 class Addition(NamedTuple):
@@ -62,6 +66,10 @@ class _Line:
         self.latest_identity: Hashable = None
         self.streak = 0
         """The commits that have succeeded since the last conflict or gap."""
+        self.losses = 0
+        """The commits that have conflicted since the last one succeeded."""
+        self.outsiders: list[AsyncTurn] = []
+        """The calls that compete without turns. Some may have ended."""
 
     def first(self) -> AsyncTurn | None:
         """Return the call that checks whether the holder has stalled."""
@@ -117,7 +125,7 @@ class _Lines:
 
 
 class AsyncTurn:
-    """The place of one call among the others of its client. The call must end with ``leave``."""
+    """The place of one call among the others of its client. The call must finish with ``end``."""
 
     def __init__(self, kv: AsyncKV, deadline: float, addition: Addition | None) -> None:
         self._kv = kv
@@ -146,6 +154,7 @@ class AsyncTurn:
         self._group = addition and (self._identity, addition.ttl_seconds, pace)
         self._held: list[_Line] = []
         self._woken: Event | None = None
+        self._has_ended = False
         self._run_seconds = 0.0
         self._step = (self._now(), 0.0)
         """When the call's current step began, and how long it should take."""
@@ -311,6 +320,11 @@ class AsyncTurn:
             if (line := self._held.pop()).holder is self:
                 self._pass_on(line)
 
+    def end(self) -> None:
+        """Note that the call has ended, and pass on its turns."""
+        self._has_ended = True
+        self.leave()
+
     def leave(self) -> None:
         """Pass on the turns that this call holds."""
         if self._held and not self._core.is_forked:  # a thread of the parent may hold the lock
@@ -363,6 +377,21 @@ class AsyncTurn:
             for line in self._held:
                 line.latest, line.latest_identity = latest, self._identity
                 line.streak = line.streak + 1 if response else 0
+                line.losses = 0 if response else line.losses + 1
+            if losing := [line for line in self._held if line.losses >= MAX_LOSSES]:
+                self._step_outside(losing[0])
+
+    def _step_outside(self, line: _Line) -> None:
+        """Compete alongside a line that keeps losing, unless enough calls already do.
+
+        With one commit at a time, a line can stay one step behind a rival that never pauses: each
+        conflict returns a value that the rival's next commit is already replacing.
+        """
+        line.outsiders = [each for each in line.outsiders if not each._has_ended]
+        if len(line.outsiders) < MAX_OUTSIDERS:
+            line.outsiders.append(self)
+            self._can_wait = False
+            self._release()
 
     @shielded
     async def _commit_merged(self, attempt: StmAttempt, key: bytes) -> TxnResult | None:

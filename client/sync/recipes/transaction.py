@@ -170,7 +170,7 @@ def _transact(
             seconds += caller.now() - sent
             attempt = _back_off(turn, isolation, seconds, attempt.again(response))
     finally:
-        turn.leave()
+        turn.end()
 
 
 def _back_off(

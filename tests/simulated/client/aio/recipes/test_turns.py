@@ -248,6 +248,24 @@ async def test_conflicts_with_other_clients_end_in_a_known_outcome(slow):
             await etcd.update("n", overtaken, timeout=0.5 + timeout * FSYNC / 3)
 
 
+@pytest.mark.parametrize("callers", [3, 10])
+async def test_a_rival_that_never_pauses_does_not_starve_a_line(cluster, slow, callers):
+    etcd, rival = await slow(), await slow()
+    added, until = Counter(), now() + 100 * FSYNC
+
+    async def work(client):
+        while now() < until:
+            with suppress(WaitTimedOut, OutcomeUnknown):
+                await client.counter("n").add()
+                added[client] += now() < until
+
+    before = sent(cluster)
+    (leading,) = await start([work(rival)], 2.5 * FSYNC)
+    await asyncio.gather(leading, *(work(etcd) for _ in range(callers)))
+    assert added[etcd] > 0
+    assert sent(cluster) - before < 2 * 100, "most callers still take turns"
+
+
 async def test_a_function_that_ends_just_before_the_deadline_commits_nothing(slow):
     etcd = await slow()
     for _ in range(4):
