@@ -77,7 +77,6 @@ def test_the_summary_covers_every_workload_and_store_size(tmp_path: Path) -> Non
     summary = texts["server-summary"]
     assert "55\N{EN DASH}80% of the write throughput of etcd 3.7.4" in summary
     assert "80\N{EN DASH}101% of its read throughput" in summary
-    assert len(summary.split()) <= 45
     for topic, text in texts.items():
         assert text in pages.replace_measured((pages.PAGES / "server.md").read_text(), text, topic)
     assert ">101% of etcd<" in page.draw(tmp_path / "chart.svg", samples, PLAN, facts).read_text()

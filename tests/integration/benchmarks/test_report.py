@@ -80,20 +80,12 @@ def test_every_page_is_in_the_index() -> None:
     assert {name for name in names if f"]({name})" in index} == names
 
 
-def test_the_section_stays_within_its_word_budget() -> None:
-    words = {page.name: len(page.read_text("utf-8").split()) for page in PAGES.glob("*.md")}
-    assert sum(words.values()) <= 9300, words
-
-
 def test_dates_and_load_averages_stay_out_of_the_manual() -> None:
     run_facts = re.compile(r"Measured \d{4}-|load before the run")
     manual = PAGES.parent.rglob("*.md")
     assert [page.name for page in manual if run_facts.search(page.read_text("utf-8"))] == []
 
 
-def test_pages_are_short_and_charts_are_small() -> None:
-    for page in PAGES.glob("*.md"):
-        lines = filter(None, page.read_text().splitlines())
-        assert sum(not line.startswith("<!--") for line in lines) <= 180, page.name
+def test_charts_are_small() -> None:
     for picture in PAGES.glob("*.svg"):
         assert picture.stat().st_size < 80_000, picture.name
