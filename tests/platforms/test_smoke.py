@@ -6,6 +6,7 @@ import re
 import pytest
 
 from etcd_pinwheel import Client
+from tests.support.markdown import with_endpoint
 from tests.support.paths import ROOT
 from tests.support.terminal_programs import PINWHEEL, PYTHON, run
 
@@ -21,8 +22,11 @@ def config_file(tmp_path):
     return path
 
 
-def test_the_readme_example(tmp_path):
-    assert "blue" in run(*PYTHON, first_readme_block("python"), cwd=tmp_path).splitlines()
+def test_the_readme_example(tmp_path, etcd_member):
+    code = with_endpoint(first_readme_block("python"), etcd_member.endpoint)
+    assert etcd_member.endpoint in code, "the example would connect to another host"
+    lines = run(*PYTHON, code, cwd=tmp_path).splitlines()
+    assert {"blue", "b'green'", "one process at a time runs this"} <= set(lines)
 
 
 def test_a_toml_file_selects_the_policy(config_file, etcd_member):

@@ -1,9 +1,16 @@
-"""Read tables from the documentation."""
+"""Read tables and examples from the documentation."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
+
+_ADDRESSES = re.compile(r'\["10\.0\.0\.1:2379"[^]]*\]|"127\.0\.0\.1:2379"')
+
+
+def with_endpoint(code: str, endpoint: str) -> str:
+    """Return an example with a test server's endpoint in place of the manual's addresses."""
+    return _ADDRESSES.sub(f'"{endpoint}"', code)
 
 
 def rows_under(page: Path, head: str) -> list[list[str]]:

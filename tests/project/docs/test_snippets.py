@@ -19,6 +19,7 @@ import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.markdown import with_endpoint
 from tests.support.paths import ROOT
 from tests.support.promises.programs import archived_pages, needs_a_framework, untested
 
@@ -56,7 +57,6 @@ TEXTS = PAGES | RELEASED_PAGES
 
 FILE_NAME = re.compile(r"# (\S+\.\w+)\n")
 CLAIM = re.compile(r"^(\s*)(?:print(?=\())?(\S.*?)  # -> (.+)$", re.MULTILINE)
-ADDRESSES = re.compile(r'\["10\.0\.0\.1:2379"[^]]*\]|"127\.0\.0\.1:2379"')
 
 
 @pytest.fixture(scope="module")
@@ -126,8 +126,7 @@ def programs(page: str, workplace: Path) -> Iterator[tuple[int, str]]:
 
 def with_claims(code: str, endpoint: str) -> str:
     """The code with the member's endpoint in place, and its claims made into assertions."""
-    code = ADDRESSES.sub(f'"{endpoint}"', code)
-    return CLAIM.sub(r"\1assert (\2) == (\3), (\2)", code)
+    return CLAIM.sub(r"\1assert (\2) == (\3), (\2)", with_endpoint(code, endpoint))
 
 
 def install_entry_points(workplace: Path) -> None:
