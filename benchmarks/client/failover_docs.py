@@ -36,7 +36,7 @@ from etcd_pinwheel.benchmarks.reporting.tables import Table
 MODELS: Final = {
     "pinned_multi": "clientv3-grpc1.0 (etcd 3.1): pinned, a connection to every member",
     "pinned_single": "clientv3-grpc1.7 (etcd 3.2–3.3): pinned, one connection with pings",
-    "round_robin": "clientv3-grpc1.23 (etcd 3.4+): round robin with retries",
+    "round_robin": "clientv3-grpc1.23 (etcd 3.4+): round robin with retries, plus pings",
     "health_aware": "The default: leader-aware, avoids unhealthy members",
     CLIENTV3: "The Go client, which sends no pings by default",
     TUNED_CLIENTV3: "A ping after 10 s, grpc-go's minimum, with a 1 s timeout",
@@ -57,10 +57,10 @@ def write_docs(benchmark: Benchmark, folder: Path = pages.PAGES) -> Path:
     others = [client for client in plan.clients if client not in headline]
     failed = _table(benchmark, FAILURE_RATE, headline)
     summary = Table(
-        "",
+        "Share of requests that fail during each fault (lower is better)",
         ("Client", "Description", *failed.header[1:]),
         [(row[0], MODELS[c.name], *row[1:]) for c, row in zip(headline, failed.rows, strict=True)],
-        f"Failed requests, as medians of {runs}. The four policies have "
+        f"Medians of {runs}. The four policies have "
         f"{plan.describe_settings()}. A follower's fault lasts {SILENT_FAULT_SECONDS:g} s, and a "
         f"killed leader is measured for {MIN_WINDOW_SECONDS:g} s.",
     )
