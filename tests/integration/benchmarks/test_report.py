@@ -80,9 +80,9 @@ def test_every_page_is_in_the_index() -> None:
     assert {name for name in names if f"]({name})" in index} == names
 
 
-def test_dates_and_load_averages_stay_out_of_the_manual() -> None:
-    run_facts = re.compile(r"Measured \d{4}-|load before the run")
-    manual = PAGES.parent.rglob("*.md")
+def test_dates_load_averages_and_commit_hashes_stay_out_of_the_manual() -> None:
+    run_facts = re.compile(r"Measured \d{4}-|load before the run|in another run|`[0-9a-f]{7}`")
+    manual = [ROOT / "README.md", ROOT / "CHANGELOG.md", *PAGES.parent.rglob("*.md")]
     assert [page.name for page in manual if run_facts.search(page.read_text("utf-8"))] == []
 
 
