@@ -35,6 +35,9 @@ def defrag(session: Session, words: tuple[str, ...], cluster: bool, data_dir: st
 
     Members are defragmented one at a time, because a member serves no requests until it is done.
     --command-timeout applies to each member and defaults to 60s.
+
+    A long pause of the leader can lose short leases, so run move-leader before you defragment that
+    member. --cluster does not move the leader.
     """
     if data_dir is not None:
         from .server_files import defragment

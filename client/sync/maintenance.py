@@ -75,6 +75,7 @@ class Maintenance(ServiceBase[SyncCore]):
         """Defragment a member's store to reclaim the disk space of compacted history.
 
         The member serves no other requests in the meantime, so defragment one member at a time.
+        Call :meth:`move_leader` first if the member leads, because its pause can lose short leases.
 
         Args:
             endpoint: Member to defragment, as one of the client's endpoints.

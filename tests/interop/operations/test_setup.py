@@ -151,7 +151,8 @@ def test_one_member_recovers_from_a_full_store(machines: Machines) -> None:
     with Client(machines.on("a", "10.0.0.1:2379")) as etcd:
         with pytest.raises(NoSpace, match="mvcc: database space exceeded"):
             fill(etcd)
-        machines.run(block("etcdctl alarm disarm"))
+        for step in ("etcdctl compact", "=5m etcdctl defrag", "etcdctl alarm disarm"):
+            machines.run(block(step))
         etcd.put("k", "v")
         assert etcd.maintenance.status().db_size_bytes < QUOTA / 2
 
@@ -162,6 +163,24 @@ def on_each_machine(typed: str) -> dict[str, str]:
     commands = {each[5]: typed.replace(first, each, 1) for each in (first, *others)}
     assert list(commands) == ["a", "b", "c"]
     return commands
+
+
+def test_three_members_recover_without_defragmenting_the_leader(machines: Machines) -> None:
+    machines.serve(on_each_machine(block("etcd --name $NAME")), **SMALL)
+    endpoints = [machines.on("a", f"10.0.0.{host}:2379") for host in (1, 2, 3)]
+    with Client(endpoints, timeout=SECONDS) as etcd:
+        with pytest.raises(NoSpace):
+            fill(etcd)
+        machines.run(block("etcdctl compact"))
+        told = machines.run(block("etcdctl move-leader"))
+        machines.run(block("etcdctl alarm disarm"))
+        etcd.put("k", "v")
+        statuses = {each: etcd.maintenance.status(each) for each in endpoints}
+    assert all(each.db_size_bytes < QUOTA / 2 for each in statuses.values())
+    steps = re.findall(r"(?:defragmenting etcd member\[|transferred from )([\w.:]+)", told)
+    *followers, former_leader_id, last = steps
+    assert sorted([*followers, last]) == endpoints
+    assert statuses[last].header.member_id == int(former_leader_id, 16)
 
 
 def test_a_dead_member_of_three_is_replaced(machines: Machines) -> None:
