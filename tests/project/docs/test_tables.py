@@ -18,7 +18,7 @@ import pytest
 import etcd_pinwheel
 from etcd_pinwheel import Config
 from etcd_pinwheel.balancers import HealthAwareOptions
-from etcd_pinwheel.client.error_handler.classification import Cause
+from etcd_pinwheel.client.error_handler.classification import TOKEN_REJECTIONS, Cause
 from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE, RetryDecision
 from etcd_pinwheel.client.error_handler.health_aware import HEALTH_AWARE_TABLE
 from etcd_pinwheel.client.error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
@@ -87,13 +87,19 @@ WORDS = {
     RetryDecision.RETRY_ELSEWHERE: "retried elsewhere",
     RetryDecision.FAIL_OVER: "retried",
     RetryDecision.FAIL_OVER_AND_RAISE: "raised",
+    RetryDecision.REFRESH_TOKEN: "retried",
 }
 
 
 def test_the_retry_decision_table_is_current() -> None:
+    rows = {cause.name.lower(): row for cause, row in HEALTH_AWARE_TABLE.rows.items()}
+    # A rejected token is not a Cause. The auth interceptor logs it under a name of its own.
+    source = (ROOT / "client" / "interceptors" / "auth.py").read_text()
+    (token,) = re.findall(r'call_retried\([^)"]*"(\w+)"', source)
+    (rows[token],) = {HEALTH_AWARE_TABLE.exceptions[text] for text in TOKEN_REJECTIONS}
     expected = [
-        [f"`{cause.name.lower()}`", WORDS[repeatable], WORDS[other]]
-        for cause, (repeatable, other) in HEALTH_AWARE_TABLE.rows.items()
+        [f"`{cause}`", WORDS[repeatable], WORDS[other]]
+        for cause, (repeatable, other) in rows.items()
     ]
     told = rows_under(DOCS / "client" / "retries.md", "Cause")
     assert [[cause, repeatable, other] for cause, _, repeatable, other in told] == expected
