@@ -33,7 +33,9 @@ def memory_mb(member: LocalMember, what: str) -> float:
 @pytest.mark.slow
 def test_written_data_does_not_stay_in_memory(ending: str) -> None:
     """200 MB of values: neither running nor starting takes as much memory."""
-    with LocalMember() as member, grpc.insecure_channel(member.endpoint) as channel:
+    # With fsync, the restart would have to write all of it to a shared disk within its timeout
+    member = LocalMember("--unsafe-no-fsync")
+    with member, grpc.insecure_channel(member.endpoint) as channel:
         put = channel.unary_unary(
             KV_PUT.path,
             request_serializer=PutRequest.SerializeToString,
