@@ -5,7 +5,8 @@ undoing the changes to all layers, newest first. A layer's past comes from these
 
 1. Earlier revisions of its pointer, which are exact.
 2. After a compaction, the release that most running instances report.
-3. The releases with lower numbers. These do not show that a canary was aborted.
+3. The releases with lower numbers. These do not show that a canary was aborted, so the result says
+   that it may be one.
 """
 
 from __future__ import annotations
@@ -46,10 +47,19 @@ class _Cursor:
     """The active release of the oldest pointer that was read."""
     since_revision: int
     """The revision at which the position took effect, or 0 if no earlier position exists."""
+    has_unrecorded_changes: bool
+    """Whether the pointer has ever changed without a new release, as when a canary is aborted."""
+    known: set[int] = field(default_factory=set[int])
+    """The guesses that are in use, or that a pointer has named."""
     guesses: Iterator[int] | None = None
     """The remaining release numbers, once the pointer's earlier revisions are gone."""
     skipped: set[int] = field(default_factory=set[int])
     """The canaries, and the guesses that were tried."""
+
+    def may_be_aborted(self, number: int) -> bool:
+        """Return whether only its number suggests that a release was ever active."""
+        is_guess = self.guesses is not None and number == self.number and number not in self.known
+        return is_guess and self.has_unrecorded_changes
 
 
 class ReleaseSearch:
@@ -95,7 +105,8 @@ class ReleaseSearch:
                     each.layer, self._for_instance(each.present), numbers[each.layer], namespace
                 )
             ]
-            return Fallback(releases, wanted, commands)
+            is_doubtful = any(each.may_be_aborted(numbers[each.layer]) for each in cursors)
+            return Fallback(releases, wanted, commands, is_doubtful)
         return None
 
     async def _if_valid(self, numbers: Mapping[Layer, int]) -> Releases | None:
@@ -119,7 +130,8 @@ class ReleaseSearch:
         pointer = Pointer.from_json(found[0].value if found.kvs else None)
         number = pointer.chosen_by(self._instance, self._labels)
         revision = found[0].mod_revision if number else 0
-        return _Cursor(layer, pointer, number, pointer.release, revision)
+        writes = found[0].version if found.kvs else 0
+        return _Cursor(layer, pointer, number, pointer.release, revision, writes != pointer.latest)
 
     async def _step_back(self, cursor: _Cursor) -> None:
         """Undo a layer's latest change.
@@ -138,7 +150,9 @@ class ReleaseSearch:
                 return
             cursor.skipped = {canary.release for canary in cursor.present.trials} - {cursor.active}
             await self._skip_ended_canaries(cursor, cursor.active)
-            cursor.guesses = chain(await self._most_reported(cursor), range(cursor.active, 0, -1))
+            reported = await self._most_reported(cursor)
+            cursor.known = {*reported, cursor.active, cursor.number}
+            cursor.guesses = chain(reported, range(cursor.active, 0, -1))
         for number in cursor.guesses:
             if number not in cursor.skipped:
                 cursor.skipped.add(number)

@@ -105,6 +105,30 @@ async def test_deleted_releases_and_canaries_are_skipped(etcd, steps, is_compact
         assert new.current.size == 10
 
 
+@pytest.mark.parametrize(
+    ("steps", "is_running", "is_compacted", "is_doubtful"),
+    [
+        ("canary-a 11, end_trial 2, publish 2O", False, True, True),
+        ("canary-a 11, end_trial 2, publish 2O", True, True, False),
+        ("canary-a 11, end_trial 2, publish 2O", False, False, False),
+        ("canary-a 11, end_trial 2, canary-a 2O", False, True, False),
+        ("canary-a 11, publish 12, publish 2O", False, True, False),
+    ],
+)
+async def test_the_error_says_if_the_release_may_be_an_aborted_canary(
+    etcd, steps, is_running, is_compacted, is_doubtful
+):
+    await play(etcd, "publish 10")
+    async with settings(etcd, report=is_running):
+        await play(etcd, steps)
+        await asyncio.sleep(REPORTED)
+        if is_compacted:
+            await compact(etcd)
+        with pytest.raises(SettingsError, match="the newest valid release is") as caught:
+            await settings(etcd, start_on_last_valid=False).open()
+    assert ("may be an aborted canary" in str(caught.value)) == is_doubtful
+
+
 async def test_the_instance_warns_reports_and_follows_later_releases(etcd, logged):
     await play(etcd, "publish 10, publish 2O")
     async with settings(etcd) as new:
