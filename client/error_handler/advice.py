@@ -187,7 +187,8 @@ def _name_ranges(ranges: Sequence[_Range]) -> list[str]:
             groups.setdefault(each.parent(segments) or each, []).append(each)
         if len(groups) <= MAX_NAMES:
             break
-    return _shorten(list(map(_name_group, groups.values())))
+    # Single keys come first, because "9 keys under 'a/' and 'b'" would read as two prefixes.
+    return _shorten(list(map(_name_group, sorted(groups.values(), key=len))))
 
 
 def _name_group(ranges: Sequence[_Range]) -> str:

@@ -64,7 +64,7 @@ def test_a_transaction_is_described_with_all_branches_and_no_values():
 def test_grouping_does_not_hide_the_key_that_is_elsewhere():
     keys = [b"app/users/%d/name" % number for number in range(127)]
     assert denied(puts([*keys, b"other/k"])).needs == (
-        "write permission on 127 keys under 'app/users/' and 'other/k'"
+        "write permission on 'other/k' and 127 keys under 'app/users/'"
     )
 
 
