@@ -43,6 +43,8 @@ class Resolver:
         self._resolves_names = resolves_names
         self.endpoints: Sequence[Endpoint] = ()
         self.names: dict[str, DnsName] = {}
+        self.poll_srv: Callable[[float], float] = lambda _: inf
+        """Does for a client's SRV records what :meth:`poll` does for its names."""
 
     def set_endpoints(self, endpoints: Sequence[Endpoint]) -> dict[str, Endpoint]:
         """Replace the endpoints, and return their :meth:`members`."""
@@ -68,7 +70,7 @@ class Resolver:
 
     def poll(self, now: float) -> float:
         """Start the lookups that are due, and return when a name next needs attention."""
-        due_at, subchannels = inf, self._subchannels()
+        due_at, subchannels = self.poll_srv(now), self._subchannels()
         for name in self.names.values():
             races_at = name.choose_family(subchannels, now)
             if name.lookup_at(subchannels) <= now:

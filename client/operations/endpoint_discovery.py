@@ -16,7 +16,9 @@ discovered endpoints are the fallback in turn.
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Callable, Collection, Iterable, Sequence
+from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Any, Final
 
@@ -24,7 +26,6 @@ from ...protos.errors import Code
 from ...protos.etcdserverpb import StatusRequest, StatusResponse
 from ...protos.rpcs import MAINTENANCE_STATUS
 from ..arguments import Duration
-from ..channel.dns_name import HEALTHY_REFRESH_SECONDS
 from ..channel.endpoint_set import EndpointSet
 from ..channel.endpoint_view import ConnectivityState
 from ..channel.targets import visit
@@ -146,13 +147,13 @@ class Discovery:
         """The syncs after a fallback, which may lead straight to the next fallback."""
         self._failures = 0
         """The background attempts that have failed in a row."""
+        self._is_refreshing = False
         self._srv: SrvDomain | None = None
         if (domain := config.discovery_srv) is not None:
             from . import srv_lookup
 
-            self._srv = srv_lookup.SrvDomain(
-                config, domain, caller.channel, self._backoff, random, clock
-            )
+            self._srv = srv_lookup.SrvDomain(config, domain, caller.channel, self._backoff, random)
+            caller.channel.pool.resolver.poll_srv = partial(self._poll, self._srv)
 
     @property
     def runs_in_background(self) -> bool:
@@ -192,7 +193,34 @@ class Discovery:
             yield from self._check_reachable(found, self._member_ids, deadline)
             self._endpoint_set.change(found, "sync")
         self._discovered, self._discovered_from = found, self._endpoint_set.configured
+        if self._srv is not None:
+            self._caller.channel.dispatcher.run()  # sets the timer of the next refresh
         return self._endpoint_set.endpoints
+
+    def _poll(self, srv: SrvDomain, now: float) -> float:
+        """Start a refresh if it is due, or else return when it will be. The lock is held.
+
+        The channel's timer calls this. A task or a thread that waited instead would outlive the
+        event loop of a client that is never closed, or delay the exit.
+        """
+        is_followed = self._discovered_from is self._endpoint_set.configured
+        if self._is_refreshing or not is_followed or sys.is_finalizing():
+            return math.inf
+        if (due_at := srv.refresh_at()) > now:
+            return due_at
+        srv.refresh_started(now)
+        self._is_refreshing = True
+        self._caller.channel.dispatcher.defer(self._start_refresh, srv)
+        return math.inf
+
+    def _start_refresh(self, srv: SrvDomain) -> None:
+        dispatcher = self._caller.channel.dispatcher
+
+        def then(_: Exception | None) -> None:
+            self._is_refreshing = False
+            dispatcher.run()
+
+        dispatcher.spawn(self._attempt(self._refresh(srv)), then, lambda error: error)
 
     def _refresh(self, srv: SrvDomain) -> Flow[None]:
         """Follow the SRV records, without giving up TLS or a connection that works."""
@@ -206,6 +234,7 @@ class Discovery:
         found = srv.with_delisted(found, endpoint_set.endpoints, connected)
         if set(found) != set(endpoint_set.endpoints):
             endpoint_set.change(found, "srv", if_configured=configured)
+            self._discovered = found
 
     def _unused_set(self) -> tuple[Endpoint, ...]:
         """Return the configured endpoints, or the discovered ones after a return from those."""
@@ -308,14 +337,13 @@ class Discovery:
         return None
 
     def in_background(self) -> Flow[None]:
-        """Run discovery until the client is closed."""
+        """Run discovery until it has endpoints, or periodically if ``sync_interval`` is set."""
         while self._caller.channel.closed is None:
             error = yield from self._attempt(self.once(is_internal=True))
             seconds = self._next_delay(is_outage=error is not None and is_temporary(error))
-            if self._srv is None:
-                yield from self._sleep(seconds, has_failed=error is not None)
-            else:
-                yield from self._follow(self._srv, seconds)
+            if seconds is None:
+                return
+            yield from self._sleep(seconds, has_failed=error is not None)
 
     def _attempt(self, flow: Flow[object]) -> Flow[Exception | None]:
         """Run a background flow, and log and return its error. The next attempt may succeed."""
@@ -332,30 +360,16 @@ class Discovery:
         self._failures = 0
         return None
 
-    def _next_delay(self, *, is_outage: bool) -> float:
-        """Return the delay before the next sync, with jitter."""
+    def _next_delay(self, *, is_outage: bool) -> float | None:
+        """Return the delay before the next sync, with jitter, or None to stop."""
         if not self._endpoint_set.endpoints:
             return self._backoff.seconds(self._failures)
         interval = self._config.sync_interval
         if interval is None:
-            return math.inf
+            return None
         if is_outage and set(self._endpoint_set.endpoints) != set(self._discovered):
             return min(interval, self._backoff.seconds(self._failures))
         return interval * self._random.uniform(0.9, 1.1)
-
-    def _follow(self, srv: SrvDomain, seconds: float) -> Flow[None]:
-        """Refresh the SRV records until the next sync, or until the client is closed."""
-        channel = self._caller.channel
-        until = self._clock() + seconds
-        while channel.closed is None and (left := until - self._clock()) > 0:
-            seen = channel.dispatcher.version
-            # After set_endpoints, only look now and then whether sync_endpoints has been called
-            is_followed = self._discovered_from is self._endpoint_set.configured
-            wait = min(left, srv.refresh_in() if is_followed else HEALTHY_REFRESH_SECONDS)
-            if wait > 0:
-                yield AwaitChange(seen, wait)
-            else:
-                yield from self._attempt(self._refresh(srv))
 
     def _sleep(self, seconds: float, *, has_failed: bool) -> Flow[None]:
         """Sleep until the next sync, or until the client is closed. Fall back if necessary."""

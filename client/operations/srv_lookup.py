@@ -6,7 +6,7 @@ outlasts its record.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from math import inf
 from random import Random
 
@@ -23,6 +23,7 @@ from ..config_sources.srv import DnsResolver, SrvRecord, endpoints_of, records_o
 from ..endpoints import Endpoint
 from ..error_handler.backoff import Backoff
 from ..errors import DiscoveryFailed, EtcdError
+from ..runtime import events
 from ..runtime.flow import CallBlocking, Flow, LookUp
 
 
@@ -36,35 +37,40 @@ class SrvDomain:
         channel: Channel,
         backoff: Backoff,
         random: Random,
-        clock: Callable[[], float],
     ) -> None:
         self._config = config
         self._domain = domain
         self._channel = channel
         self._backoff = backoff
-        self._clock = clock
+        self._clock = channel.dispatcher.clock
         self._resolver = config.srv_resolver or DnsResolver(config.connect_timeout)
         self._is_found = False
         """Whether the domain has had records. The search list then cannot lead to another one."""
         self._interval_share = 1 - JITTER * random.random()
-        self._looked_up_at = clock()
+        self._looked_up_at = self._clock()
         self._outage_lookups = 0
         self._outage_seconds = OUTAGE_REFRESH_SECONDS
         self._delisted: dict[Endpoint, float] = {}
         """The connected endpoints that have lost their record, and when each is to be dropped."""
 
-    def refresh_in(self) -> float:
-        """Return the seconds until the next lookup. ``sync_interval`` replaces the routine ones."""
+    def refresh_at(self) -> float:
+        """Return when the next lookup is due. The channel's lock is held."""
         seconds = self._interval()
         if seconds == HEALTHY_REFRESH_SECONDS and self._config.sync_interval is not None:
-            return inf
+            return inf  # the syncs replace the routine lookups
         if seconds == OUTAGE_REFRESH_SECONDS:  # like the connection attempts, which back off
             seconds = max(seconds, self._outage_seconds)
-        return self._looked_up_at + seconds * self._interval_share - self._clock()
+        return self._looked_up_at + seconds * self._interval_share
+
+    def refresh_started(self, now: float) -> None:
+        """Count a lookup toward the backoff of an outage. The channel's lock is held."""
+        self._looked_up_at = now
+        is_outage = self._interval() == OUTAGE_REFRESH_SECONDS
+        self._outage_lookups = self._outage_lookups + 1 if is_outage else 0
+        self._outage_seconds = self._backoff.seconds(self._outage_lookups + 1)
 
     def _interval(self) -> float:
-        with self._channel.dispatcher.lock:
-            return refresh_seconds(self._channel.pool.current.values())
+        return refresh_seconds(self._channel.pool.current.values())
 
     def with_delisted(
         self, found: Sequence[Endpoint], current: Sequence[Endpoint], connected: Collection[str]
@@ -89,9 +95,6 @@ class SrvDomain:
             return (yield from self._search(requires_tls))
         finally:
             self._looked_up_at = self._clock()
-            is_outage = self._interval() == OUTAGE_REFRESH_SECONDS
-            self._outage_lookups = self._outage_lookups + 1 if is_outage else 0
-            self._outage_seconds = self._backoff.seconds(self._outage_lookups + 1)
 
     def _search(self, requires_tls: bool) -> Flow[tuple[Endpoint, ...]]:
         """Try the domain as it is written, and then with each suffix of the search list."""
@@ -103,6 +106,7 @@ class SrvDomain:
                     return found
             except DiscoveryFailed as error:  # the upstream server may fail for a partial name
                 failure = failure or error
+                self._channel.set_missing(events.describe(failure))  # calls may time out meanwhile
             if len(domains) == 1 and not self._is_found and isinstance(self._resolver, DnsResolver):
                 suffixes: list[str] = yield CallBlocking(self._resolver.search_list)
                 domains += [f"{domain}.{each}" for each in suffixes if not domain.endswith(".")]

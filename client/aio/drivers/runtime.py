@@ -151,7 +151,7 @@ class AsyncRuntime:
                 finally:
                     timer.cancel()
             case LookUp(resolver, name):
-                return await asyncio.to_thread(resolver, name)
+                return await self._ask(asyncio.to_thread(resolver, name))
             case Resolve(host, port):
                 return await self._ask(resolve(host, port))
             case CallBlocking(function):

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import socket
+import subprocess
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -19,6 +22,7 @@ from etcd_pinwheel import AsyncClient, Client, DiscoveryFailed, NotSent, SrvReco
 from etcd_pinwheel.client.config_sources.srv import DnsResolver
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.plugins.servers import BINARIES
+from tests.support.plugins.skips import not_applicable
 from tests.support.waiting import eventually, eventually_async
 
 pytestmark = pytest.mark.process
@@ -336,3 +340,31 @@ def test_the_search_list_completes_a_partial_domain(server, connect, tmp_path, m
             clients[3].sync_endpoints()
         for client in clients:
             client.close()
+
+
+UNCLOSED = """
+import asyncio, sys
+from etcd_pinwheel import AsyncClient, Client
+
+def resolve(name):
+    return [] if "-ssl" in name else [("127.0.0.1", int(sys.argv[1]))]
+
+class Application:
+    def __del__(self):
+        print("finalized")
+
+settings = {"discovery_srv": "example.test", "srv_resolver": resolve, "transport": "http2"}
+application, blocking, other = Application(), Client(**settings), AsyncClient(**settings)
+blocking.get("k")
+loop = asyncio.new_event_loop()
+loop.run_until_complete(other.get("k"))
+loop.close()
+"""
+
+
+@not_applicable(os.name == "nt", "Windows always uses grpcio")
+def test_following_srv_records_leaves_nothing_running_at_exit(server):
+    command = [sys.executable, "-c", UNCLOSED, str(srv_of(server).port)]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
+    assert ended.stdout == "finalized\n"
+    assert "Task was destroyed" not in ended.stderr

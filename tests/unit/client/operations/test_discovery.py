@@ -209,7 +209,7 @@ def test_dns_is_queried_until_it_has_records() -> None:
     assert flow.send([ONE])[1:] == ("_etcd-client._tcp.example.com",)
     step = flow.send([TWO])
     assert isinstance(step, AwaitChange)
-    assert step.seconds == pytest.approx(0.45, abs=0.05)  # as neither has connected yet
+    assert step.seconds == pytest.approx(60, rel=0.11)
     assert list(harness.channel.view()) == [ONE_URL, TWO_URL]
     harness.channel.close()
     with pytest.raises(StopIteration):
@@ -279,7 +279,8 @@ def test_a_background_error_is_logged_and_discovery_continues(
     harness.now += 1
     assert isinstance(flow.send(None), LookUp)
     flow.send([])
-    assert isinstance(flow.send([TWO]), AwaitChange)
+    with pytest.raises(StopIteration):
+        flow.send([TWO])
     assert list(harness.channel.view()) == [TWO_URL]
 
 
@@ -345,28 +346,34 @@ def test_a_client_with_tls_settings_looks_up_only_the_tls_records() -> None:
     assert stop.value.value == (Endpoint("https://one.example:1"),)
 
 
+def start_refresh(harness: DiscoveryHarness) -> Any:
+    """Discover a TLS endpoint, and return the flow of the next refresh."""
+    with pytest.raises(StopIteration):
+        respond(harness.discovery.once(), [[ONE], []])
+    flows: list[Any] = []
+    harness.runtime.spawn = lambda flow, _: flows.append(flow)
+    dispatcher = harness.channel.dispatcher
+    harness.channel.pool.resolver.poll_srv(dispatcher.clock() + 60)
+    dispatcher.run()
+    return flows[0]
+
+
 def test_a_refresh_does_not_replace_tls_with_plaintext() -> None:
     harness = DiscoveryHarness(discovery_srv="example.com")
-    flow = harness.discovery.in_background()
-    next(flow)
-    flow.send([ONE])
-    flow.send([])
-    harness.now += 60
-    assert flow.send(None).name == "_etcd-client-ssl._tcp.example.com"
-    assert isinstance(flow.send([]), AwaitChange)
+    flow = start_refresh(harness)
+    assert next(flow).name == "_etcd-client-ssl._tcp.example.com"
+    with pytest.raises(StopIteration):
+        flow.send([])
     assert str(harness.endpoint_set) == ONE_URL
 
 
 def test_a_refresh_in_flight_does_not_undo_set_endpoints() -> None:
     harness = DiscoveryHarness(discovery_srv="example.com")
-    flow = harness.discovery.in_background()
-    next(flow)
-    flow.send([ONE])
-    flow.send([])
-    harness.now += 60
-    flow.send(None)
+    flow = start_refresh(harness)
+    assert isinstance(next(flow), LookUp)
     harness.endpoint_set.change("a:1", "set")
-    flow.send([ONE])
+    with pytest.raises(StopIteration):
+        flow.send([ONE])
     assert str(harness.endpoint_set) == "http://a:1"
 
 
