@@ -15,6 +15,8 @@ from .source import Source
 
 _HAS_SETTING: Final = re.compile(r"@|:\s|[\s;,&][\w-]*[a-z][:=]", re.IGNORECASE)
 """Text with credentials, or with the name and the separator of a further setting."""
+_SECRET_NAME: Final = re.compile(r"(?i)(?<![./])(password|token|authorization|proxy(?=.http))[:=]")
+"""The start of a secret setting within another value. ``proxy:2379`` is an address instead."""
 
 
 def cite(error: ConfigError, sources: Sequence[Source]) -> None:
@@ -33,8 +35,13 @@ def cite(error: ConfigError, sources: Sequence[Source]) -> None:
 
 def redact(message: str, value: object) -> str:
     """Replace the parts of a value in a message that may hold a secret with their description."""
-    if isinstance(value, str) and _HAS_SETTING.search(value):
-        return message.replace(repr(value), "text that may include a secret")
+    if isinstance(value, str):
+        if _HAS_SETTING.search(value):
+            message = message.replace(repr(value), "text that may include a secret")
+        if name := _SECRET_NAME.search(value):
+            # The message may show only a part of the value, or a path that ends with it
+            before, found, _ = message.partition(name[0])
+            message = f"{before}{found}..." if found else message
     if isinstance(value, Mapping) and value:
         message, value = message.replace(repr(value), "a table"), [*value, *value.values()]
     if isinstance(value, list | tuple):

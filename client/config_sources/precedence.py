@@ -7,6 +7,7 @@ startup fast.
 from __future__ import annotations
 
 import os
+import re
 import warnings
 from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -104,7 +105,8 @@ def _read_environment(environ: Mapping[str, str]) -> Source:
             if not is_injected(name := variable.removeprefix(ENVIRONMENT_PREFIX), text):
                 variables[name.lower()] = variable
     texts = {name: environ[variable] for name, variable in variables.items()}
-    settings = parse_texts(texts, label=variables.__getitem__)
+    # After a mistyped separator, a variable's name has the start of its value
+    settings = parse_texts(texts, label=lambda name: re.sub(r"[^\w.-].*", "...", variables[name]))
     origins = {name: f"from {variables[name]}" for name in settings}
     return Source(settings, merges_options=True, origin=lambda name: origins.get(name, ""))
 

@@ -48,6 +48,9 @@ def everything_in(error):
         ("yaml", "username: app\npassword: !!bool %s", 2),
         ("yaml", "username: app\npassword: !!timestamp %s", 2),
         ("yaml", "timeout: 3\n  password:%s", 1),
+        ("yaml", "timeout:\n  password:%s", 1),
+        ("yaml", "ca: ~/ca.pem\n  password:a %s", 1),
+        ("yaml", "balancer_options: {token:%s}", 1),
         ("yaml", "username: app\nzone:\n  password: %s", 2),
         ("yaml", "endpoints: [{url: a, key_password:%s}]", 1),
         ("yaml", "endpoints: [{url: a, key_password: ab,%s}]", 1),
@@ -83,6 +86,7 @@ def test_no_typo_in_the_punctuation_reveals_the_password(tmp_path_factory, at, r
         {"config": {f"password:{SECRET}": None}},
         {"config": {"password": "ab", SECRET: None}},
         {"endpoints": f"etcd://a?{SECRET}"},
+        {"endpoints": f"etcds://a?ca=ca.pem;token={SECRET}"},
         {"endpoints": f"etcd://a?token:{SECRET}%ff=%ff"},
         {"endpoints": f"etcd://a?timeout=3;token={SECRET}"},
         {"endpoints": f"etcd://a?retry=safe;token={SECRET}"},
@@ -90,6 +94,19 @@ def test_no_typo_in_the_punctuation_reveals_the_password(tmp_path_factory, at, r
 )
 def test_other_sources_show_no_secret_either(settings):
     assert SECRET not in str(rejection(**settings))
+
+
+@pytest.mark.parametrize(
+    ("variable", "text"),
+    [
+        (f"PASSWORD:{SECRET}", "="),
+        ("CA", f"ca.pem ETCD_PINWHEEL_PASSWORD={SECRET}"),
+        ("BALANCER_OPTIONS", f"password:{SECRET},silence=1"),
+    ],
+)
+def test_a_mistyped_variable_shows_no_secret(monkeypatch, variable, text):
+    monkeypatch.setenv(f"ETCD_PINWHEEL_{variable}", text)
+    assert SECRET not in everything_in(rejection()).lower()
 
 
 @pytest.mark.parametrize(
@@ -195,3 +212,7 @@ def test_an_empty_file_warns_only_if_it_leaves_the_default_endpoint(monkeypatch,
     Client(config=os.devnull)
     monkeypatch.setenv("ETCD_PINWHEEL_ENDPOINTS", "a")
     Client(config=name)
+
+
+def test_a_host_that_is_named_like_a_setting_is_shown():
+    assert "etcd-proxy:2379 is plaintext" in str(rejection("http://etcd-proxy:2379", ca="ca.pem"))
