@@ -13,27 +13,29 @@ from typing import Any, Final
 
 from ..endpoints import is_plain_name, parse_endpoints
 from ..errors import ConfigError
+from .schema import DURATIONS
 
 _FOREIGN_NAMES: Final = {
     "balancer": "policy lb_policy load_balancer load_balancing_policy",
     "balancer_options": "policy_options",
-    "endpoints": "url urls host hosts port protocol",
+    "endpoints": "url urls address host hosts port protocol",
     "discovery_srv": "srv srv_domain",
     "discovery_srv_name": "srv_suffix",
     "username": "user",
     "token": "auth_jwt_token",
-    "ca": "ca_cert cacert ca_file cafile trusted_ca_file",
-    "cert": "cert_cert cert_file certfile",
-    "key": "cert_key key_file keyfile",
+    "ca": "ca_cert cacert ca_file cafile tls_ca_file trusted_ca_file",
+    "cert": "cert_cert cert_file certfile tls_cert_file",
+    "key": "cert_key key_file keyfile tls_key_file",
     "key_password": "key_passphrase passphrase",
     "timeout": "command_timeout request_timeout",
     "connect_timeout": "dial_timeout connection_timeout",
     "keepalive_time": "dial_keep_alive_time",
     "keepalive_timeout": "dial_keep_alive_timeout",
     "sync_interval": "auto_sync_interval",
-    "max_receive_bytes": "max_recv_bytes max_call_recv_msg_size",
+    "retry_backoff_first": "retry_backoff_min",
+    "max_receive_bytes": "max_recv_bytes max_receive_size max_call_recv_msg_size",
 }
-"""The names that etcdctl, clientv3, Patroni and other programs use for each setting."""
+"""The names that etcdctl, clientv3, Patroni, Vault and other programs use for each setting."""
 _ALIASES: Final = {each: name for name, names in _FOREIGN_NAMES.items() for each in names.split()}
 _ADDRESS_PARTS: Final = ("host", "hosts", "port", "protocol")
 _MAX_TYPO_LENGTH: Final = 2
@@ -55,6 +57,11 @@ def unknown_setting(
         line: The place in a file, such as ``line 3``.
     """
     hint = what_is_meant(name, given, known)
+    if (joined := re.match(r"(\w+)[:=]", str(name))) and joined[1] in known:
+        if where.lower().endswith((".yaml", ".yml")):
+            hint = f"write a colon and a space after {joined[1]}"
+        elif where == "connection URL":
+            hint = f"write = after {joined[1]}"
     # A name without a value may be the end of a password that has a comma
     is_plain = is_plain_name(str(name)) and (where == "argument" or given[name] not in (None, ""))
     if _setting_for(name, known) or (is_plain and not line):
@@ -68,14 +75,12 @@ def unknown_setting(
 
 def what_is_meant(name: Any, given: Mapping[str, Any], known: Sequence[str]) -> str:
     """Suggest a replacement for an unknown setting, or else list the valid ones."""
-    if name in _ADDRESS_PARTS and (endpoints := _endpoints_in(given)):
+    if name in _ADDRESS_PARTS and (endpoints := _endpoints_in(given, known)):
         return f"pass the address as one string: endpoints={endpoints!r}"
     if meant := _setting_for(name, known):
         value = given[name]
-        is_go_duration = type(value) is int and value >= _MIN_NANOSECONDS and "bytes" not in meant
+        is_go_duration = type(value) is int and value >= _MIN_NANOSECONDS and meant in DURATIONS
         return f"did you mean {meant}?{' It is in seconds, not nanoseconds.' * is_go_duration}"
-    if (joined := re.match(r"(\w+)[:=]", str(name))) and joined[1] in known:
-        return f"write a colon and a space after {joined[1]}"
     return f"valid settings: {', '.join(known)}"
 
 
@@ -88,9 +93,11 @@ def _setting_for(name: Any, known: Sequence[str]) -> str:
     return _ALIASES.get(written) or "".join(get_close_matches(written, similar, 1, 0.8))
 
 
-def _endpoints_in(given: Mapping[str, Any]) -> str:
+def _endpoints_in(given: Mapping[str, Any], known: Sequence[str]) -> str:
     """Join ``host`` or ``hosts``, ``port`` and ``protocol``. Return "" unless that is valid."""
-    hosts = given.get("hosts", given.get("host", "127.0.0.1"))
+    others = given.keys() - {*known, *_ADDRESS_PARTS}
+    may_have_host = others or "discovery_srv" in given  # as in Patroni's srv or Vault's address
+    hosts = given.get("hosts", given.get("host", None if may_have_host else "127.0.0.1"))
     hosts = hosts.split(",") if isinstance(hosts, str) else hosts
     if "endpoints" in given or "url" in given or not isinstance(hosts, list | tuple):
         return ""

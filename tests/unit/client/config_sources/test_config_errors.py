@@ -147,6 +147,11 @@ def test_the_suggested_address_is_valid(text, endpoints):
         ("host: a\nport: http", "did you mean endpoints?"),
         ("protocol: grpc", "did you mean endpoints?"),
         ("endpoints: [a]\nport: 1", "did you mean endpoints?"),
+        ("protocol: https\nsrv: example.com", "did you mean endpoints?"),
+        ("port: 1\nhostname: a", "did you mean endpoints?"),
+        ("tls_ca_file: ca.pem", "did you mean ca?"),
+        ("retry_backoff_min: 1", "did you mean retry_backoff_first?"),
+        ("clusterid: 1234567890", "did you mean cluster_id?"),
         ("trusted-ca-file: ca.pem", "did you mean ca?"),
         ("dial-keep-alive-time: 10s", "did you mean keepalive_time?"),
         ("auto-sync-interval: 0", "did you mean sync_interval?"),
@@ -158,6 +163,11 @@ def test_the_suggested_address_is_valid(text, endpoints):
 )
 def test_a_hint_is_right_or_absent(text, hint):
     assert str(rejection_of("etcd.yaml", text)).endswith(hint)
+
+
+def test_the_suggested_separator_is_that_of_the_source():
+    assert str(rejection("etcd://a?timeout:3")).endswith("write = after timeout")
+    assert "colon" not in str(rejection_of("etcd.toml", '"timeout=3" = 1'))
 
 
 @pytest.mark.parametrize(
