@@ -28,8 +28,9 @@ def cite(error: ConfigError, sources: Sequence[Source]) -> None:
             problem = redact(error.problem, source.settings.get(name))
             if problem != error.problem:  # the cause would show the value
                 error.__cause__, error.__suppress_context__ = None, True
+            subject = str(error).removesuffix(error.problem)  # unlike field, it is safe to show
             error.problem = f"{problem} ({where})" if where else problem
-            error.args = (f"{error.field}: {error.problem}",)
+            error.args = (f"{subject}{error.problem}",)
             return
 
 

@@ -47,12 +47,20 @@ def collect(
     elif config is not None:
         problem = f"must be a Config, a mapping or a path; got {type(config).__name__}"
         raise ConfigError("config", problem)
+    variable = ""
     if file is None:
-        file = environ.get(CONFIG_VARIABLE) or None
+        file, variable = environ.get(CONFIG_VARIABLE) or None, CONFIG_VARIABLE
     if file is not None:
         from .file import read_file
 
-        sources.insert(0, read_file(file))
+        try:
+            sources.insert(0, read_file(file))
+        except ConfigError as error:
+            if variable and not os.path.isfile(os.path.expanduser(file)):
+                from .origins import cite
+
+                cite(error, [Source({}, origin=lambda _: f"from {variable}")])
+            raise
     return sources
 
 

@@ -178,6 +178,8 @@ def test_the_suggested_separator_is_that_of_the_source():
         ("BALANCER", "best", "balancer"),
         ("BALANCER_OPTIONS", "colour=1", "balancer_options"),
         ("CA", "missing.pem", "ca"),
+        ("CONFIG", "missing.toml", "missing.toml"),
+        ("CONFIG", "etcd://a", "config"),
         ("ENDPOINTS", "a,ftp://b", "endpoints[1]"),
         ("ENDPOINTS", "etcd://a?retry=always", "retry"),
         ("ENDPOINTS", "etcd://a?timeout=soon", "timeout"),
