@@ -55,7 +55,11 @@ class Certificates:
             problem = f"requires cryptography with the grpcio transport: {install('keys')}"
             raise ConfigError("key_password", problem) from error
         try:
-            key = serialization.load_pem_private_key(self.key, self.key_password.encode())
+            # This runs before each connection, and validating a 4096-bit key takes about 0.3 s.
+            # The key is the application's own, and OpenSSL has matched it with the certificate.
+            key = serialization.load_pem_private_key(
+                self.key, self.key_password.encode(), unsafe_skip_rsa_key_validation=True
+            )
         except (ValueError, UnsupportedAlgorithm) as error:
             raise ConfigError("key", f"cannot be decrypted: {error}") from error
         return key.private_bytes(

@@ -11,6 +11,7 @@ import traceback
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from cryptography.hazmat.primitives import serialization
@@ -117,6 +118,14 @@ def test_the_clients_key_password_serves_every_key_and_does_not_enable_tls(files
     plain = Tls(cert=files / "mine.pem", key=files / "mine.key")
     client = Client([Endpoint("a", locked), Endpoint("b", plain), "c"])
     assert [each.secure for each in client.config.endpoints] == [True, True, False]
+
+
+def test_decrypting_a_key_for_each_connection_skips_the_slow_rsa_check(files):
+    tls = Tls(cert=files / "mine.pem", key=encrypted_key(files, "PKCS8"), key_password="sésame")
+    load = serialization.load_pem_private_key
+    with patch.object(serialization, "load_pem_private_key", wraps=load) as spy:
+        read_certificates(tls).decrypted_key()
+    assert spy.call_args.kwargs == {"unsafe_skip_rsa_key_validation": True}
 
 
 def test_only_grpcio_needs_cryptography_for_an_encrypted_key(files, monkeypatch):
