@@ -126,6 +126,7 @@ def make_mirror(
             ca=dest_cacert,
             cert=dest_cert,
             key=dest_key,
+            key_password=source.key_password,
             username=login.get("username"),
             password=login.get("password"),
             timeout=source.timeout,

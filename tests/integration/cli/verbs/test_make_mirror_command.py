@@ -5,6 +5,7 @@ import subprocess
 import sys
 
 import pytest
+from cryptography.hazmat.primitives import serialization
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.cli.output.output import Output
@@ -13,6 +14,7 @@ from etcd_pinwheel.cli.verbs.make_mirror import COUNT_INTERVAL_SECONDS, follow
 from etcd_pinwheel.client.errors import MirrorConflict
 from etcd_pinwheel.client.recipes.mirroring.lag import MirrorLag
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.certificates import sign
 from tests.support.waiting import eventually
 
 
@@ -128,3 +130,14 @@ def test_a_configuration_error_names_the_destination(pinwheel, words):
     rejected = pinwheel("make-mirror", *words)
     assert rejected.code == 128
     assert rejected.err.startswith("Error: invalid destination: ")
+
+
+def test_the_key_password_also_serves_the_destination(pinwheel, tmp_path, monkeypatch):
+    sign(tmp_path, "mine")
+    path = tmp_path / "mine.key"
+    key = serialization.load_pem_private_key(path.read_bytes(), None)
+    form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
+    path.write_bytes(key.private_bytes(*form, serialization.BestAvailableEncryption(b"right")))
+    monkeypatch.setenv("ETCD_PINWHEEL_KEY_PASSWORD", "wrong")
+    flags = f"--dest-cert={tmp_path / 'mine.pem'}", f"--dest-key={path}"
+    assert "check key_password" in pinwheel("make-mirror", "127.0.0.1:1", *flags).err
