@@ -480,7 +480,8 @@ def resolve(
     if isinstance(config, Config):
         lower = [Source({"balancer": config.balancer, "balancer_options": config.balancer_options})]
     else:
-        lower = collect(config, file, os.environ if environ is None else environ)
+        variables = os.environ if environ is None else environ
+        lower = collect(config, file, variables, given.origin("config"))
     sources = expand_url([*lower, given])
     with citing(sources):
         settings = merge(sources)

@@ -36,8 +36,12 @@ def collect(
     config: Mapping[str, Any] | PathLike | None,
     file: PathLike | None,
     environ: Mapping[str, str],
+    file_origin: str = "",
 ) -> list[Source]:
-    """Return every source except the keyword arguments, in ascending order of precedence."""
+    """Return every source except the keyword arguments, in ascending order of precedence.
+
+    ``file_origin`` names the variable that ``file`` comes from, if there is one.
+    """
     sources = [_read_environment(environ)]
     if isinstance(config, str | os.PathLike):
         file = config
@@ -47,19 +51,18 @@ def collect(
     elif config is not None:
         problem = f"must be a Config, a mapping or a path; got {type(config).__name__}"
         raise ConfigError("config", problem)
-    variable = ""
     if file is None:
-        file, variable = environ.get(CONFIG_VARIABLE) or None, CONFIG_VARIABLE
+        file, file_origin = environ.get(CONFIG_VARIABLE) or None, f"from {CONFIG_VARIABLE}"
     if file is not None:
         from .file import read_file
 
         try:
             sources.insert(0, read_file(file))
         except ConfigError as error:
-            if variable and not os.path.isfile(os.path.expanduser(file)):
+            if file_origin and not os.path.isfile(os.path.expanduser(file)):
                 from .origins import cite
 
-                cite(error, [Source({}, origin=lambda _: f"from {variable}")])
+                cite(error, [Source({}, origin=lambda _: file_origin)])
             raise
     return sources
 

@@ -72,5 +72,7 @@ def test_variables_that_the_library_ignores_are_pointed_out(pinwheel, monkeypatc
 
 
 def test_a_bad_value_of_a_flags_variable_names_the_variable(pinwheel, monkeypatch):
+    monkeypatch.setenv("ETCDCTL_CONFIG", "missing.toml")
+    assert "(from ETCDCTL_CONFIG)" in pinwheel("get", "k").err
     monkeypatch.setenv("ETCDCTL_DIAL_TIMEOUT", "soon")
     assert "ETCDCTL_DIAL_TIMEOUT: must be a duration" in pinwheel("doctor").err
