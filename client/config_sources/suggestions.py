@@ -39,7 +39,7 @@ _FOREIGN_NAMES: Final = {
 _ALIASES: Final = {each: name for name, names in _FOREIGN_NAMES.items() for each in names.split()}
 _ADDRESS_PARTS: Final = ("host", "hosts", "port", "protocol")
 _MAX_TYPO_LENGTH: Final = 2
-"""A name that differs more in length is another word, as ``cluster`` is beside ``cluster_id``."""
+"""A name that differs more in length is another word, like ``cluster`` versus ``cluster_id``."""
 _MIN_NANOSECONDS: Final = 1_000_000
 """A larger number is no duration in seconds. clientv3's files have nanoseconds."""
 
