@@ -59,8 +59,10 @@ class Contention:
         """The number of jobs to list in the next bid."""
         self.max_width = MAX_WIDTH
         """The number of jobs in the widest bid that the server accepts."""
-        self._unused_bidders: list[int] = []
-        self._bidders = 0
+        self._searches: dict[tuple[int, int], object] = {}
+        """The searches in progress, by their lease and their slot on that lease."""
+        self._bidders: list[int] = []
+        """The bidder of each slot. It is random, because other clients may use the same lease."""
         self._crowd = 0.0
         """The number of clients with idle workers, each assumed to have as many as this one."""
         self._arrival_revision = 0
@@ -79,17 +81,17 @@ class Contention:
     # With a backlog
 
     @contextmanager
-    def bidder(self) -> Iterator[int]:
-        """Lend a :attr:`.Bid.bidder`. Reusing them bounds the number of keys on a shared lease."""
+    def bidder(self, lease_id: int) -> Iterator[int]:
+        """Lend a :attr:`.Bid.bidder`. A lease gets only as many as it has concurrent searches."""
+        search, slot = object(), 0
+        while self._searches.setdefault((lease_id, slot), search) is not search:
+            slot += 1
         try:
-            bidder = self._unused_bidders.pop()
-        except IndexError:
-            bidder = self._random.getrandbits(32)
-            self._bidders += 1
-        try:
-            yield bidder
+            while len(self._bidders) <= slot:
+                self._bidders.append(self._random.getrandbits(32))
+            yield self._bidders[slot]
         finally:
-            self._unused_bidders.append(bidder)
+            del self._searches[lease_id, slot]
 
     def note_bid(self, width: int, passed: int) -> None:
         """Record a bid for ``width`` jobs, of which other workers got the first ``passed``."""
@@ -114,7 +116,7 @@ class Contention:
 
     def draw(self, keys: set[bytes], now: float) -> Turn:
         """Enter the race for jobs that have become ready."""
-        crowd, searches = max(self._crowd, 1.0), self._bidders - len(self._unused_bidders)
+        crowd, searches = max(self._crowd, 1.0), len(self._searches)
         return Turn(keys, now, crowd, self._random.random() * crowd * searches, self._wins)
 
     def starts_at(self, turn: Turn, jobs: int) -> float:

@@ -64,7 +64,7 @@ class AsyncJobSearch:
 
     async def run(self, deadline: float) -> None:
         """Claim the first job that is free and due, or wait for one."""
-        with self._contention.bidder() as self._bidder:
+        with self._contention.bidder(self._lease_id) as self._bidder:
             outlook = await self._take_free()
             if outlook is not None and not self._contention.has_arrived and monotonic() < deadline:
                 await self._arrive(deadline)

@@ -65,7 +65,7 @@ class JobSearch:
 
     def run(self, deadline: float) -> None:
         """Claim the first job that is free and due, or wait for one."""
-        with self._contention.bidder() as self._bidder:
+        with self._contention.bidder(self._lease_id) as self._bidder:
             outlook = self._take_free()
             if outlook is not None and not self._contention.has_arrived and monotonic() < deadline:
                 self._arrive(deadline)

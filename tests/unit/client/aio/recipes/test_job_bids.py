@@ -186,6 +186,19 @@ def test_bids_narrow_again_and_reuse_their_key_when_the_rivals_are_gone(contende
     assert set(contended.folders) == {"jobs"}
 
 
+def test_workers_with_their_own_leases_keep_one_cutoff_each(contended):
+    leases, queue = [contended.lease() for _ in range(4)], contended.queue()
+
+    async def take_all():
+        return await asyncio.gather(*(queue.take(lease=lease).open() for lease in leases))
+
+    for _ in range(4):
+        for job in contended.do(take_all()):
+            contended.leave(job)
+        leases.append(leases.pop(0))
+    assert contended.folders.count("cutoffs") == len(leases)
+
+
 def test_workers_on_one_lease_do_not_void_each_others_bids(contended):
     lease, queue = contended.lease(), contended.queue()
 
