@@ -134,7 +134,8 @@ export default {
   'Once it expires, members will reject it.': '到期后，任何成员都不会接受它。',
   'Renew it. Clients reload it automatically.': '请更新证书，客户端会自动重新加载。',
   'These checks used {variables}.': '本次检查使用了 {variables}。',
-  'The library ignores ETCDCTL_ variables, so an application may connect differently.': '客户端库不读取 ETCDCTL_ 变量，因此应用的连接方式可能不同。',
+  'The library ignores ETCDCTL_ variables, so an application may connect differently.':
+    '客户端库不读取 ETCDCTL_ 变量，因此应用的连接方式可能不同。',
   'For an application, set {own}.': '对于应用，请设置 {own}。',
   '{name} is set in two places: {winner} and {loser}.': '{name} 在两处都有设置：“{winner}”和“{loser}”。',
   'The value from {winner} applies.': '以“{winner}”为准。',
