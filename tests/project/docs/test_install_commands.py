@@ -75,5 +75,5 @@ def test_commands_are_found(text: str, found: list[tuple[str, list[str]]]) -> No
 
 def test_messages_name_extras_that_exist() -> None:
     named = re.findall(r"""\binstall\(["'](\w+)["']\)""", "".join(map(Path.read_text, SOURCES)))
-    assert set(named) == {"bench", "console", "server", "settings", "srv", "yaml"}
+    assert set(named) == {"bench", "console", "keys", "server", "settings", "srv", "yaml"}
     assert set(named) <= EXTRAS.keys()

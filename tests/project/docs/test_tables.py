@@ -54,7 +54,7 @@ TYPES = {
     "bool": "boolean",
     "int": "integer",
     "int | str | None": "integer or string",
-    "PathLike | bytes | None": "PEM file or bytes",
+    "PathLike | bytes | None": "PEM file, text or bytes",
     "SrvResolver | None": "callable",
     "Mapping[str, Any]": "table",
     "Mapping[str, ChannelArgument]": "table",
