@@ -15,6 +15,7 @@ from etcd_pinwheel.server_stub.local import LocalCluster
 from tests.support.client.time_limits import WAIT_SECONDS
 from tests.support.paths import DATA
 from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.real_etcds import is_etcd_before
 from tests.support.secured.signing import signing_keys
 from tests.support.secured.tls_cluster import PASSWORD, secured_cluster
 
@@ -154,9 +155,11 @@ def settings(cluster):
     return {"endpoints": cluster.endpoints, **paths, **ROOT_USER}
 
 
-def test_every_unary_call_works_as_the_clients_first_use(settings):
-    failures = at_shutdown(settings, CALLS)
-    assert {name: each.partition(":")[0] for name, each in failures.items()} == ERRORS, failures
+def test_every_unary_call_works_as_the_clients_first_use(settings, server_kind):
+    failures, expected = at_shutdown(settings, CALLS), dict(ERRORS)
+    if is_etcd_before(server_kind, "3.6"):  # it rejects this without a downgrade in progress
+        expected["maintenance.cancel_downgrade"] = "Refused"
+    assert {name: each.partition(":")[0] for name, each in failures.items()} == expected, failures
 
 
 @pytest.mark.parametrize(
