@@ -43,8 +43,11 @@ class Resolver:
         self._resolves_names = resolves_names
         self.endpoints: Sequence[Endpoint] = ()
         self.names: dict[str, DnsName] = {}
-        self.poll_srv: Callable[[float], float] = lambda _: inf
-        """Does for a client's SRV records what :meth:`poll` does for its names."""
+        self._poll_srv: Callable[[float], float] = lambda _: inf
+
+    def follow_srv(self, poll: Callable[[float], float]) -> None:
+        """Add a function that does for SRV records what :meth:`poll` does for the names."""
+        self._poll_srv = poll
 
     def set_endpoints(self, endpoints: Sequence[Endpoint]) -> dict[str, Endpoint]:
         """Replace the endpoints, and return their :meth:`members`."""
@@ -70,7 +73,7 @@ class Resolver:
 
     def poll(self, now: float) -> float:
         """Start the lookups that are due, and return when a name next needs attention."""
-        due_at, subchannels = self.poll_srv(now), self._subchannels()
+        due_at, subchannels = self._poll_srv(now), self._subchannels()
         for name in self.names.values():
             races_at = name.choose_family(subchannels, now)
             if name.lookup_at(subchannels) <= now:

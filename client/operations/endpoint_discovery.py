@@ -153,7 +153,7 @@ class Discovery:
             from . import srv_lookup
 
             self._srv = srv_lookup.SrvDomain(config, domain, caller.channel, self._backoff, random)
-            caller.channel.pool.resolver.poll_srv = partial(self._poll, self._srv)
+            caller.channel.pool.resolver.follow_srv(partial(self._poll, self._srv))
 
     @property
     def runs_in_background(self) -> bool:
