@@ -353,7 +353,7 @@ def start_refresh(harness: DiscoveryHarness) -> Any:
     flows: list[Any] = []
     harness.runtime.spawn = lambda flow, _: flows.append(flow)
     dispatcher = harness.channel.dispatcher
-    harness.channel.pool.resolver.poll_srv(dispatcher.clock() + 60)
+    harness.channel.pool.resolver.poll(dispatcher.clock() + 60)
     dispatcher.run()
     return flows[0]
 
