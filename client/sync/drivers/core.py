@@ -210,8 +210,10 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         ended: queue.SimpleQueue[None] = self.runtime.environment.new_queue()
 
         def help_out() -> None:
-            work()
-            ended.put(None)
+            try:
+                work()
+            finally:  # before Python 3.13, a signal can disable the timeout of the wait below
+                ended.put(None)
 
         helpers = 0
         with suppress(RuntimeError):

@@ -101,3 +101,17 @@ def test_a_background_flow_finishes_if_the_client_closes_while_it_starts_connect
     with closing(client), pytest.raises(ClientClosed):
         client.get("key")
     assert seen == ["checked"]
+
+
+def test_shared_work_does_not_wait_for_a_thread_that_has_died(monkeypatch):
+    caller = threading.current_thread()
+
+    def work():
+        if threading.current_thread() is not caller:
+            raise SystemExit
+
+    monkeypatch.setattr(threading, "excepthook", lambda _: None)
+    with closing(Client("127.0.0.1:1")) as client:
+        remaining = iter([3600.0] * 2)
+        client._core.share(work, 3, lambda: next(remaining))
+    assert list(remaining) == [], "both threads reported their end"
