@@ -14,6 +14,7 @@ SECRETS = {
     "password": {"password": "hunter2", "username": "app"},
     "token": {"token": "hunter2"},
     "key": {"key": b"hunter2", "cert": b"public"},
+    "key_password": {"key_password": "hunter2"},
     "proxy": {"proxy": "http://app:hunter2@127.0.0.1:1"},
     "metadata": {"metadata": {"x-api-key": "hunter2"}},
     "grpc_options": {"grpc_options": {"grpc.http_proxy": "http://app:hunter2@127.0.0.1:1"}},
