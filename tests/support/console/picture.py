@@ -1,4 +1,7 @@
-"""Takes the manual's screenshot of ``pinwheel console --demo``."""
+"""Takes the manual's screenshot of ``pinwheel console --demo``.
+
+Install the fonts Inter and Noto Sans CJK first. Without the latter, the language switch is boxes.
+"""
 
 from __future__ import annotations
 
