@@ -515,7 +515,7 @@ BUGS = {
     ),
     "wide_bid_ignores_its_cutoff": Bug(
         "safety.job",
-        all_of(uses("job_burst"), suffers("lose_responses")),
+        uses("job_burst"),  # any fault that delays or loses a bid makes the client send it again
         wrapping("client.recipes.job_bid.Bid.txn", without_a_cutoff),
         seeds=CONTENTION_SEEDS,
     ),
