@@ -21,7 +21,7 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.client.aio.drivers.core import AsyncCore
 from etcd_pinwheel.client.aio.kv import AsyncKV
-from etcd_pinwheel.client.aio.recipes import turns
+from etcd_pinwheel.client.aio.recipes import transaction, turns
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import AuthenticateRequest
 from tests.support.faults.simulated import now, outage, simulated
@@ -63,6 +63,12 @@ def slow(cluster, connect):
 
     yield create
     assert not any(each._core.shared.singletons[turns._Lines].by_name for each in clients)
+
+
+@pytest.fixture
+def no_backoff(monkeypatch):
+    """Remove the random pause after a conflict, for a test that limits the time of the rest."""
+    monkeypatch.setattr(transaction, "pause_seconds", lambda *_: 0.0)
 
 
 def sent(cluster, rpc="Txn"):
@@ -205,6 +211,7 @@ async def test_a_merged_commit_is_not_retried_once_all_its_calls_are_canceled(cl
 
 
 @each_kind
+@pytest.mark.usefixtures("no_backoff")
 async def test_canceling_the_holder_passes_the_turn_on(slow, call):
     etcd = await slow()
     holder, waiter = await start([call(etcd), call(etcd)])
@@ -338,6 +345,7 @@ async def test_a_stuck_commit_loses_its_turn(slow, monkeypatch, seconds):
     await together([stuck])
 
 
+@pytest.mark.usefixtures("no_backoff")
 async def test_a_waiter_that_loses_its_turn_before_it_wakes_continues(slow, monkeypatch):
     """A busy machine or a signal handler can suspend a thread for that long."""
 
