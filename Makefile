@@ -11,8 +11,6 @@ BENCH = .venvs/bench
 TEST = .venvs/test
 DOCS ?= .venvs/docs
 OLDEST ?= .venvs/oldest
-# The oldest dependencies have no wheels for recent Pythons
-OLDEST_PYTHON ?= $(PYTHON)
 # Where the real etcd releases are built
 export ETCDS ?= $(CURDIR)/.etcds
 # Without bytecode files, each worker would compile all tests, and each server the whole package
@@ -20,8 +18,8 @@ unexport PYTHONDONTWRITEBYTECODE
 # Tests with the timing marker must not run with more than two workers
 PYTEST_OPTIONS = --numprocesses 2 --dist worksteal
 DEFAULT_TIERS = $(PYTEST_OPTIONS) tests/contract tests/unit
-CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
-	{ echo "etcd-pinwheel needs Python 3.11 or newer: make PYTHON=python3.11 ..."; exit 1; }
+CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 15))' || \
+	{ echo "etcd-pinwheel needs Python 3.15 or newer: make PYTHON=python3.15 ..."; exit 1; }
 
 .PHONY: help demo test coverage etcds check fast docs docs-check lint mypy types format clean \
 	bench-throughput bench-failover bench-cluster bench-membership bench-startup bench-memory \
@@ -134,12 +132,12 @@ $(STAMP): pyproject.toml constraints.txt
 
 # The last two lines are the part of the interop extra that tests/integration/client needs
 $(OLDEST)/.installed: $(STAMP)
-	$(OLDEST_PYTHON) -m venv --clear --without-pip $(OLDEST)
-	$(OLDEST_PYTHON) -m tests.support.oldest_dependencies > $(OLDEST)/constraints.txt
+	$(PYTHON) -m venv --clear --without-pip $(OLDEST)
+	$(PYTHON) -m tests.support.oldest_dependencies > $(OLDEST)/constraints.txt
 	$(BIN)/uv --quiet pip install --python $(OLDEST) --constraint $(OLDEST)/constraints.txt \
 		--editable '.[test]' \
 		anyio APScheduler dynaconf eventlet gevent gunicorn opentelemetry-instrumentation-grpc pydantic-settings \
-		"pyuwsgi; sys_platform == 'linux' and python_version < '3.14'"
+		"pyuwsgi; sys_platform == 'linux'"
 	@touch $@
 
 $(DOCS)/.installed: pyproject.toml constraints.txt

@@ -82,8 +82,6 @@ def _fetch_fields(endpoint: Endpoint, tls: Tls, certificate: bytes, timeout_seco
 def _context(tls: Tls) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
-    # Older Pythons set this option, which makes a closed connection look like a TLS alert
-    context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
     context.set_alpn_protocols(["h2"])
     with suppress(ConfigError):  # the client reports what is wrong with the files
         read_certificates(replace(tls, ca=None)).load_key_pair(context)

@@ -103,7 +103,7 @@ async def _commit(etcd: AsyncClient, batch: Sequence[Write]) -> int:
         response = await etcd.commit(txn, retry="at_least_once")
     except LeaseNotFound:  # It expired after the caller checked it.
         return 0
-    if response.succeeded or all(map(_is_applied, batch, response.responses)):
+    if response.succeeded or all(map(_is_applied, batch, response.responses, strict=False)):
         return response.revision
     return 0
 

@@ -177,14 +177,11 @@ def _json_limit(text: str) -> tuple[int, str]:
 
 
 def _json_problem(text: str, error: json.JSONDecodeError) -> SyntaxProblem:
-    before, after = text[: error.pos].rstrip(), text[error.pos :]
+    after = text[error.pos :]
     if after.startswith(("//", "/*", "#")):
         return _problem(text, error.pos, "comment")
-    # Python 3.13 points at a trailing comma, and older versions at the bracket after it.
     if error.msg.startswith("Illegal trailing comma"):
         return _problem(text, error.pos, "trailing-comma")
-    if before.endswith(",") and after.startswith(("}", "]")):
-        return _problem(text, len(before) - 1, "trailing-comma")
     cause = _cause_of(error.msg, _JSON_CAUSES)
     if cause == "control-character" and after.startswith(("\r", "\n")):
         cause = "unclosed-string"

@@ -358,8 +358,7 @@ def suspend(process: subprocess.Popen[str]) -> None:
     """Freeze a process. On Windows, each call needs its own :func:`resume`."""
     if sys.platform != "win32":
         process.send_signal(signal.SIGSTOP)
-        if waitid := getattr(os, "waitid", None):  # macOS has it from Python 3.13
-            waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
     else:
         for each in _tree(process.pid):
             with _unless_gone():

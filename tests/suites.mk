@@ -16,7 +16,7 @@ STAGES = gate-integration gate-oldest gate-smoke gate-windows
 AREAS = prove-client prove-releases prove-compat prove-frameworks prove-cli prove-console \
 	prove-server prove-mixed prove-kubernetes prove-consistency prove-simulation prove-properties \
 	prove-search prove-benchmarks prove-docs prove-packaging prove-types prove-versions prove-latest \
-	prove-pythons prove-windows prove-macos
+	prove-windows prove-macos
 
 .PHONY: test-all integration prove combinations soak proofs releases versions $(STAGES) $(AREAS)
 $(STAGES) $(AREAS) soak: $(STAMP)
@@ -47,7 +47,7 @@ gate-windows:
 
 prove: $(AREAS)  ## all of the following prove-* targets
 
-SHALLOW_AREAS = prove-versions prove-latest prove-pythons prove-windows prove-macos
+SHALLOW_AREAS = prove-versions prove-latest prove-windows prove-macos
 $(filter-out $(SHALLOW_AREAS),$(AREAS)): export THOROUGH = 1
 
 prove-client: etcds  ## the client with every server, API and transport
@@ -142,26 +142,15 @@ prove-latest: etcds  ## the newest dependencies, without constraints.txt
 		tests/contract/test_kv.py tests/contract/test_watch.py
 	$(LATEST_PYTEST) --one-variant $(LIBRARY_TESTS) -m "not slow"
 
-PYTHONS ?= 3.11 3.12 3.13 3.14 3.15
-prove-pythons:  ## make test on each of PYTHONS, from conda-forge
-	set -e; for version in $(PYTHONS); do \
-		home=$(CURDIR)/.venvs/python-$$version; \
-		test -d $$home || micromamba create --yes --quiet --override-channels \
-			--channel conda-forge --prefix $$home python=$$version; \
-		make test PYTHON=$$home/bin/python TEST=.venvs/test-$$version; \
-	done
-
 # Under Wine, a benchmark that shares two cores with other tests rejects its run as overloaded
 BENCHMARK_RUNS = tests/platforms/test_benchmark_and_demo.py
 TESTING_TOOLS = tests/simulated/server_stub/simulation/test_threads.py \
 	tests/integration/server_stub/local/test_isolation.py::test_clients_are_redirected_and_the_store_is_reset
 prove-windows:  ## the contract and platform tests under Wine
 	$(PYTEST) tests/platforms
-	set -e; for version in 3.12 3.14; do \
-		$(WINE) --python $$version -- $(BENCHMARK_RUNS); \
-		$(WINE) --python $$version -- $(PYTEST_OPTIONS) tests/contract tests/platforms \
-			$(TESTING_TOOLS) --ignore $(BENCHMARK_RUNS); \
-	done
+	$(WINE) -- $(BENCHMARK_RUNS)
+	$(WINE) -- $(PYTEST_OPTIONS) tests/contract tests/platforms $(TESTING_TOOLS) \
+		--ignore $(BENCHMARK_RUNS)
 
 prove-macos:  ## make test with the restrictions of macOS, on Linux
 	$(BIN)/mypy --platform darwin

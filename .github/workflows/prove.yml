@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
-      image: python:3.11-bookworm # Debian 12 has etcd 3.4 and Wine 8
+      image: python:3.15-bookworm # Debian 12 has etcd 3.4 and Wine 8
       options: --init --privileged # tests create network and mount namespaces
     strategy:
       fail-fast: false
@@ -41,7 +41,6 @@ jobs:
           - prove-types
           - prove-versions
           - prove-latest
-          - prove-pythons
           - prove-windows
           - prove-macos
     env:
@@ -53,15 +52,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: tests/proofs/kubernetes/go.sum
       - uses: actions/setup-node@v6
         with:
-          node-version: "20"
+          node-version: "26"
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
-          java-version: "17"
+          java-version: "25"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

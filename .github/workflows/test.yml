@@ -11,14 +11,13 @@ permissions:
 
 jobs:
   test:
-    name: Python ${{ matrix.python }} on ${{ matrix.os }}
+    name: Test on ${{ matrix.os }}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
         include:
           - os: ubuntu-latest
             tests: tests/contract tests/unit
@@ -38,8 +37,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
-          allow-prereleases: true
+          python-version: "3.15"
       # Not editable: that needs symlinks, which Git does not create on Windows
       - run: python -m pip install --constraint constraints.txt ".[bench,test]"
       - run: python -m pytest --numprocesses 2 --dist worksteal ${{ matrix.tests }}
@@ -54,5 +52,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - run: make lint types docs

@@ -6,14 +6,11 @@ An outage therefore costs as many requests as it would cost a service whose traf
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from ...base import environment
 from .stats import SLOW_SECONDS, Call, cut_short
-
-_precise_clock = environment.virtual_in_simulation(time.perf_counter)
 
 
 class OpenLoop:
@@ -55,16 +52,14 @@ class OpenLoop:
         ``began`` is the time, on the monotonic clock, that those of the calls count from. If the
         loop is cancelled, calls that have waited for long count as unanswered.
         """
-        # Before Python 3.13, time.monotonic advances every 15.6 ms on Windows, and asyncio's timers
-        # fire early by up to that much.
-        self._began = began - environment.monotonic() + _precise_clock()
+        self._began = began
         async with asyncio.TaskGroup() as calls:
             for number in filter(
                 self._selects, range(max(1, round(seconds / self._every_seconds)))
             ):
                 due = self._first_seconds + number * self._every_seconds
                 await asyncio.sleep(due - self._now)
-                while (early := due - self._now) > 0:  # noqa: ASYNC110
+                while (early := due - self._now) > 0:  # noqa: ASYNC110 (a timer may fire early)
                     await asyncio.sleep(early)
                 if stopped.is_set():
                     break
@@ -72,7 +67,7 @@ class OpenLoop:
 
     @property
     def _now(self) -> float:
-        return _precise_clock() - self._began
+        return environment.monotonic() - self._began
 
     async def _make(self, number: int, due: float) -> None:
         late_seconds = self._now - due

@@ -35,7 +35,7 @@ PYTHON_ETCD3 = Peer("python-etcd3", "etcd3", ("etcd3==0.12.0", "protobuf==3.20.3
 """The last release of python-etcd3.
 
 protobuf 3.20 is the newest version that loads its generated code. That version has no C extension
-wheel for Python 3.11, so the client runs on pure-Python protobuf, as it does for its users.
+wheel for Python 3.15, so the client runs on pure-Python protobuf, as it does for its users.
 """
 AETCD = Peer("aetcd", "aetcd", ("aetcd==1.0.0",))
 ETCD3AIO = Peer("etcd3aio", "etcd3aio", ("etcd3aio==0.3.0",))

@@ -59,7 +59,7 @@ def render(
     yield frame.line(widths, frame.middle if rows else frame.bottom)
     for row, original in zip(cells, rows, strict=True):
         is_right = (right or isinstance(cell, int | float) for cell in original)
-        yield frame.row(map(_aligned, row, is_right, widths))
+        yield frame.row(map(_aligned, row, is_right, widths, strict=False))
     if rows:
         yield frame.line(widths, frame.bottom)
 

@@ -9,11 +9,11 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from math import inf
+from queue import Empty, SimpleQueue
 from typing import Final, Literal
 
 from ...client.platforms import MAX_WAIT_SECONDS
 from ..output import stderr
-from .inbox import Inbox
 from .order import StopOrder
 from .tree import Member, Tree
 
@@ -48,7 +48,7 @@ class Run:
         self.was_signaled = False
         self.was_cut_short = False
         self._ttl_seconds = ttl_seconds
-        self._events: Inbox[int | Literal["lost", "exited"]] = Inbox()
+        self._events: SimpleQueue[int | Literal["lost", "exited"]] = SimpleQueue()
         self._return_code: int | None = None
         self._members: set[Member] = set()
         """The processes at the last poll."""
@@ -97,8 +97,10 @@ class Run:
 
     def _step(self, timeout_seconds: float) -> None:
         """Wait for an event, and then handle all events and poll the tree."""
-        for event in self._events.take(min(timeout_seconds, MAX_WAIT_SECONDS)):
-            self._handle(event)
+        with suppress(Empty):
+            self._handle(self._events.get(timeout=min(timeout_seconds, MAX_WAIT_SECONDS)))
+        while not self._events.empty():
+            self._handle(self._events.get())
         now = time.monotonic()
         self._members = set(self._tree.members())
         cost_seconds = time.monotonic() - now

@@ -230,7 +230,7 @@ class AsyncClient(AsyncNamespace):
         *,
         endpoint: str | None = None,
         timeout: Duration | None = None,
-    ) -> AsyncGenerator[Response, None]:
+    ) -> AsyncGenerator[Response]:
         """Send one request on any streaming RPC, and iterate over the protobuf responses.
 
         Other endpoints are tried until the first response arrives. A stream that breaks later is

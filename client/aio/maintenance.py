@@ -216,7 +216,7 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
 
     def snapshot_chunks(
         self, *, endpoint: str | None = None, timeout: Duration | None = None
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Stream a member's snapshot, for example to upload it without a temporary file.
 
         Failover works as in :meth:`snapshot`.

@@ -52,7 +52,7 @@ async def save(
 
 async def verified_chunks(
     core: AsyncCore, endpoint: str | None, timeout: Duration | None
-) -> AsyncGenerator[bytes, None]:
+) -> AsyncGenerator[bytes]:
     """Yield a snapshot's chunks, then raise SnapshotCorrupt if the digest does not match."""
     receiver = SnapshotReceiver()
     async with aclosing(

@@ -48,8 +48,6 @@ if TYPE_CHECKING:
     from ..auth.login import Login
     from ..auth.sources import Source
 
-_READY: Final = State.READY  # looking up an Enum member is slow on Python 3.11
-
 
 class Channel:
     """A balancer and its pool. The balancer decides which connections exist and serve a call."""
@@ -157,7 +155,9 @@ class Channel:
                 url = self._aware.pick_for(request, now, tried)
             picked = None if url is None else pool.current[url]
             # A busy subchannel is not idle, which saves reading the clock
-            if picked and ((picked.in_flight and picked.state is _READY) or pool.refresh(picked)):
+            if picked and (
+                (picked.in_flight and picked.state is State.READY) or pool.refresh(picked)
+            ):
                 picked.in_flight += 1
                 return picked
             if picked and (picked := self._pick_another(picked.url, request, now, tried)):
@@ -218,7 +218,7 @@ class Channel:
                     count, self._unreported = self._unreported + 1, 0
                     self.hedges.succeeded(outcome.request.kind, outcome.seconds, now, count)
             actions = self._aware.done_for(subchannel.url, outcome, now)
-            if failure is None and not actions and subchannel.state is _READY:
+            if failure is None and not actions and subchannel.state is State.READY:
                 return  # the usual case
             if failure is Failure.UNAVAILABLE and outcome.seconds <= OVERLOAD_SECONDS:
                 self.budget.responded(outcome.seconds, now)  # a slow one may await an election
@@ -236,20 +236,24 @@ class Channel:
     def call_overdue(self, subchannel: Subchannel, *, is_bulky: bool) -> None:
         """Report to the balancer that an attempt makes no progress. This wakes no call."""
         with self.dispatcher.lock:
-            if subchannel.state is _READY:
+            if subchannel.state is State.READY:
                 self.report(api.CallOverdue(subchannel.url, is_bulky))
         self.dispatcher.run()
         if subchannel.has_proxy or self.size == 1:  # or else another member is tried first
             self._check_token(subchannel)
 
     def _check_token(self, subchannel: Subchannel) -> None:
-        if self.checks.tokens and subchannel.state is _READY and not subchannel.info.is_learner:
+        if (
+            self.checks.tokens
+            and subchannel.state is State.READY
+            and not subchannel.info.is_learner
+        ):
             self.checks.tokens.unanswered(subchannel)
 
     def holds(self, request: PickInfo, now: float) -> bool:
         """Return whether the balancer holds a request back although there is a connection."""
         with self.dispatcher.lock:
-            is_ready = any(each.state is _READY for each in self.pool.current.values())
+            is_ready = any(each.state is State.READY for each in self.pool.current.values())
             return is_ready and holds_request(self._balancer, request, now)
 
     def has_ejected(self, subchannels: Sequence[Subchannel]) -> bool:
@@ -282,7 +286,7 @@ class Channel:
             return sum(e.is_connected for e in self.pool.current.values() if e not in besides)
 
     def _ready(self) -> list[Subchannel]:
-        return [each for each in self.pool.current.values() if each.state is _READY]
+        return [each for each in self.pool.current.values() if each.state is State.READY]
 
     def _history_changed(self, change: Change) -> None:
         """Reopen all streams in another cluster, so that watches and leases notice it at once."""

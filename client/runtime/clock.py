@@ -39,8 +39,7 @@ def steady_clock(time: ModuleType) -> Callable[[], float]:
     for name in ("CLOCK_UPTIME_RAW", "CLOCK_MONOTONIC"):  # the latter includes sleep on macOS
         if (number := getattr(time, name, None)) is not None:
             return partial(time.clock_gettime, number)
-    # Before Python 3.13, time.monotonic advances every 15.6 ms on Windows, which hides latencies
-    return partial(time.perf_counter)
+    return partial(time.perf_counter)  # Windows
 
 
 real_monotonic = steady_clock(time)

@@ -198,7 +198,7 @@ def run_shielded(
 class ShieldedGenerator(Generic[T]):
     """A generator with shielded steps. It closes if an item fails to reach the caller."""
 
-    def __init__(self, steps: Generator[T, None, None], owner: Environment) -> None:
+    def __init__(self, steps: Generator[T], owner: Environment) -> None:
         self._steps = steps
         # This reference keeps the garbage collector from closing the generator directly
         self._finalizer = weakref.finalize(self, _close_generator, steps, owner)
@@ -214,7 +214,7 @@ class ShieldedGenerator(Generic[T]):
         self._finalizer()  # the caller may be a dropped generator that wraps this one
 
 
-def _close_generator(steps: Generator[object, None, None], owner: Environment) -> None:
+def _close_generator(steps: Generator[object], owner: Environment) -> None:
     if getgeneratorstate(steps) == GEN_SUSPENDED:
         finalize(steps.close, owner)
     else:

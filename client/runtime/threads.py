@@ -66,8 +66,7 @@ class ClientThread(Daemon):
 
 def allows_daemon_threads() -> bool:
     """Return False in an isolated subinterpreter. Legacy ones, such as mod_wsgi's, allow them."""
-    is_allowed = getattr(_thread, "daemon_threads_allowed", None)  # new in Python 3.12
-    return is_allowed is None or bool(is_allowed())
+    return _thread.daemon_threads_allowed()
 
 
 def check_daemon_threads() -> None:

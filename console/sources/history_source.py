@@ -56,7 +56,7 @@ async def earlier_changes(
     filters: Sequence[WatchFilter] = (),
     *,
     needs_previous: bool = False,
-) -> AsyncGenerator[tuple[int, Sequence[WatchEvent]], None]:
+) -> AsyncGenerator[tuple[int, Sequence[WatchEvent]]]:
     """Yield the revisions from ``begin`` to ``last`` with their events, which may be none."""
     is_exact = await etcd.supports_progress()
     excluded = {

@@ -1,5 +1,5 @@
 # Build next to app.py from docs/integrations/containers.md and a clone in etcd-pinwheel/.
-FROM python:3.11-slim
+FROM python:3.15-slim
 COPY etcd-pinwheel /etcd-pinwheel
 RUN pip install '/etcd-pinwheel[cli,server]'
 WORKDIR /app

@@ -140,7 +140,7 @@ class HttpResponse:
     status: int
     body: bytes
     content_type: str = "application/json"
-    more: AsyncGenerator[bytes, None] | None = None
+    more: AsyncGenerator[bytes] | None = None
     """Chunks that follow the body, for a response of unknown length. The listener pulls the next
     chunk when the client has accepted the last one, and closes the generator."""
 

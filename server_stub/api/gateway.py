@@ -241,8 +241,8 @@ async def _each(messages: Sequence[Message]) -> AsyncIterator[Message]:
 
 
 async def _lines(
-    rpc: Rpc[Any, Any], first: Any, replies: AsyncGenerator[Any, None], call: Call
-) -> AsyncGenerator[bytes, None]:
+    rpc: Rpc[Any, Any], first: Any, replies: AsyncGenerator[Any], call: Call
+) -> AsyncGenerator[bytes]:
     """Yield each response as a line. An error becomes the last line."""
     reply = first
     try:
@@ -304,9 +304,9 @@ def _end_of_space(text: str, start: int) -> int:
 def _prepare(document: Any, descriptor: Any) -> None:
     """Normalize Base64 to the URL-safe alphabet, and raise ``ValueError`` for invalid values.
 
-    protobuf's parser silently skips other characters, which on newer Pythons include ``+`` and
-    ``/``, so it would read a different key. It also skips unknown enum names, so a comparison with
-    a misspelled target would compare the version.
+    protobuf's parser silently skips other characters, which include ``+`` and ``/``, so it would
+    read a different key. It also skips unknown enum names, so a comparison with a
+    misspelled target would compare the version.
     """
     for name, value in document.items():
         field = descriptor.fields_by_name.get(name) or descriptor.fields_by_camelcase_name.get(name)

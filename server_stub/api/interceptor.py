@@ -135,7 +135,7 @@ def guarded(
         await identify(request, call)
         return await serve(request, call)
 
-    async def serve_stream_of_user(request: Any, call: Call) -> AsyncGenerator[Any, None]:
+    async def serve_stream_of_user(request: Any, call: Call) -> AsyncGenerator[Any]:
         await identify(request, call)
         async with aclosing(serve(request, call)) as responses:
             async for response in responses:
@@ -168,7 +168,7 @@ async def _without_code(response: Awaitable[Any]) -> Any:
         raise _as_unknown(refused) from refused
 
 
-async def _stream_without_code(responses: AsyncGenerator[Any, None]) -> AsyncGenerator[Any, None]:
+async def _stream_without_code(responses: AsyncGenerator[Any]) -> AsyncGenerator[Any]:
     try:
         async with aclosing(responses):
             async for response in responses:
@@ -183,6 +183,6 @@ def _as_unknown(refused: Refused) -> Refused:
     return Refused(Refusal(Code.UNKNOWN, refused.refusal.text))
 
 
-async def _failing_stream(refused: Refused) -> AsyncGenerator[Any, None]:
+async def _failing_stream(refused: Refused) -> AsyncGenerator[Any]:
     raise refused
     yield  # makes it a generator

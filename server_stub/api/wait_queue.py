@@ -125,9 +125,7 @@ class WaitQueues:
         request = TxnRequest(compare=[condition], success=success, failure=failure)
         return cast("TxnResponse", await self._kv.Txn(request, call))
 
-    async def changes(
-        self, key: bytes, revision: int, call: Call
-    ) -> AsyncGenerator[KeyValue, None]:
+    async def changes(self, key: bytes, revision: int, call: Call) -> AsyncGenerator[KeyValue]:
         """Yield each new value of a key from a revision on, until it is deleted."""
         request = WatchCreateRequest(key=key, start_revision=revision)
         async with aclosing(self._events(request, call)) as events:
@@ -146,7 +144,7 @@ class WaitQueues:
                 if event.type == Event.PUT:
                     return
 
-    async def _events(self, request: WatchCreateRequest, call: Call) -> AsyncGenerator[Event, None]:
+    async def _events(self, request: WatchCreateRequest, call: Call) -> AsyncGenerator[Event]:
         """Yield the events of a watch. Stop at a compaction, so the caller can read again."""
 
         async def requests() -> AsyncIterator[WatchRequest]:

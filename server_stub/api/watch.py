@@ -63,7 +63,7 @@ class Watch:
 
     async def Watch(
         self, requests: AsyncIterator[WatchRequest], call: Call
-    ) -> AsyncGenerator[WatchResponse, None]:
+    ) -> AsyncGenerator[WatchResponse]:
         """Create and cancel watches as requested, and yield their events.
 
         The stream lasts until the client cancels it. A half-closed stream still gets events.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import sys
 from collections.abc import Awaitable, Coroutine, Sequence
 from contextlib import aclosing
 from typing import Any, Final, Protocol
@@ -47,16 +46,9 @@ _HEAD: Final = encode([(b":status", b"200"), CONTENT_TYPE])
 _OK: Final = encode([(b"grpc-status", b"0")])
 
 
-if sys.version_info >= (3, 12):
-
-    def _spawn(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Start a task and run it until it first waits. Many methods finish before that."""
-        return asyncio.Task(work, loop=asyncio.get_running_loop(), eager_start=True)
-else:
-
-    def _spawn(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Start a task, which runs in the next event loop iteration."""
-        return asyncio.get_running_loop().create_task(work)
+def _spawn(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+    """Start a task and run it until it first waits. Many methods finish before that."""
+    return asyncio.Task(work, loop=asyncio.get_running_loop(), eager_start=True)
 
 
 class Connection(Protocol):

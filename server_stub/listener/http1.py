@@ -242,7 +242,7 @@ class Http1Connection(asyncio.Protocol):
         self._handler_task = None
         self._next_request()
 
-    async def _send_more(self, more: AsyncGenerator[bytes, None]) -> None:
+    async def _send_more(self, more: AsyncGenerator[bytes]) -> None:
         """Stream a response body. The client must read each chunk within the body timeout."""
         assert self._transport is not None
         self._is_streaming = True

@@ -77,7 +77,7 @@ class PlainRequest(Stream):
         if response.more is not None:
             await self._send_more(response.more)
 
-    async def _send_more(self, more: AsyncGenerator[bytes, None]) -> None:
+    async def _send_more(self, more: AsyncGenerator[bytes]) -> None:
         outbox = self._connection.http2.outbox
         async with aclosing(more) as pieces:
             async for piece in pieces:

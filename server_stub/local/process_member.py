@@ -213,8 +213,7 @@ class LocalMember(AnyMember):
     def pause(self) -> None:
         """Freeze the process (SIGSTOP on Unix), leaving its ports and connections open.
 
-        The call returns once all threads have stopped, except on Windows and before Python 3.13 on
-        macOS.
+        The call returns once all threads have stopped, except on Windows.
 
         Raises:
             LocalMemberError: The member was never started.

@@ -50,7 +50,7 @@ _APPLIED_AT_ONCE: Final = 4
 GATHERING_SECONDS: Final = 0.01
 """The time limit for batching proposals, so that a stalled disk or member delays no other."""
 _CLOCK_RESOLUTION: Final = time.get_clock_info("monotonic").resolution
-"""The time by which an asyncio timer may fire early: 0.016 s on Windows before Python 3.13."""
+"""The time by which an asyncio timer may fire early."""
 _EXPECTED: Final = (BackendError, LogLost, WalFailed, UnknownRequest)
 MAX_WAITING: Final = 1024
 """The maximum number of queued proposal messages from peers. Raft may drop the excess."""

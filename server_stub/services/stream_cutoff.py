@@ -47,7 +47,7 @@ class StreamCutoff:
         for cutoff in self._streams:
             cutoff.cut()
 
-    async def while_led(self, replies: AsyncGenerator[Any, None]) -> AsyncGenerator[Any, None]:
+    async def while_led(self, replies: AsyncGenerator[Any]) -> AsyncGenerator[Any]:
         """Yield from `replies`, and raise ``Refused(NO_LEADER)`` if the stream is terminated."""
         cutoff = _Cutoff()
         self._streams.add(cutoff)

@@ -246,7 +246,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
                 continue
             try:
                 handle.context.run(callback, *handle.args)
-            except asyncio.CancelledError:  # asyncio.start_server raises it on Python 3.11
+            except asyncio.CancelledError:  # a done callback may read a canceled task's result
                 pass
             except Exception as error:
                 message = f"Exception in callback {callback!r}"

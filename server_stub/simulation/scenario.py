@@ -185,8 +185,7 @@ def _called_methods(code: CodeType, lines: set[int]) -> set[str]:
     return {
         each.argval
         for each in dis.Bytecode(code)
-        # Since Python 3.12, a flag of LOAD_ATTR takes the place of LOAD_METHOD
-        if (each.opname == "LOAD_METHOD" or "|self" in each.argrepr) and _lines(each).start in lines
+        if "|self" in each.argrepr and _lines(each).start in lines  # a flag of LOAD_ATTR
     }
 
 
@@ -206,6 +205,6 @@ def _names(code: CodeType, lines: set[int], kinds: tuple[str, ...] = _LOADS) -> 
         name
         for each in dis.Bytecode(code)
         if each.opname.startswith(kinds) and _lines(each).start in lines
-        # Since Python 3.13, one instruction may load two variables
+        # One instruction may load two variables
         for name in (each.argval if isinstance(each.argval, tuple) else [each.argval])
     }

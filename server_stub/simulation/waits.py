@@ -73,7 +73,7 @@ def _open_wait(task: asyncio.Task[Any]) -> object | None:
     if inner and module_of(inner[0]) not in _OPEN_MODULES:
         return None
     awaited: object = links[-2 if inner and len(links) > 1 else -1][0]
-    # Since Python 3.14, a future also refers to the task that awaits it
+    # A future also refers to the task that awaits it
     if not (tasks := [each for each in _tasks_behind(awaited) if each is not task]):
         return awaited
     # A task such as create_task(event.wait()) is the application's only through this wait

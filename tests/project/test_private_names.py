@@ -13,7 +13,7 @@ from tests.support.paths import ROOT
 from tests.support.wheels import installed_files
 
 PRIVATE = re.compile(r"_[A-Za-z]\w*")
-STANDARD_LIBRARY = {  # make prove-pythons covers these
+STANDARD_LIBRARY = {  # recheck these with each new Python
     *("_asdict", "_current_frames", "_get_running_loop", "_getframe", "_is_gil_enabled"),
     *("_log_traceback", "_replace", "_set_running_loop", "_signal", "_sock", "_thread"),
 }

@@ -40,7 +40,7 @@ def sign(
 ) -> Signed:
     """Create a certificate for an IP address or DNS name, or a CA if ``by`` is None.
 
-    It has the extensions that RFC 5280 requires, because ``ssl`` enforces them since Python 3.13.
+    It has the extensions that RFC 5280 requires, because ``ssl`` enforces them.
     """
     goes_by: x509.GeneralName = x509.IPAddress(ipaddress.ip_address(address))
     if dns is not None:

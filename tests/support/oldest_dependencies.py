@@ -1,9 +1,4 @@
-"""Print constraints that pin every dependency to its lower bound in pyproject.toml.
-
-Run this with the Python that will use them, preferably 3.11: old releases lack newer wheels.
-"""
-
-import sys
+"""Print constraints that pin every dependency to its lower bound in pyproject.toml."""
 
 from .paths import ROOT
 from .requirements import FEATURES, PROJECT, own_requirements
@@ -17,8 +12,6 @@ def lower_bounds():
     groups = [PROJECT["dependencies"], *map(own_requirements, FEATURES - {"bench"})]
     bounds = dict(each.split(",")[0].split(">=") for group in groups for each in group)
     del bounds["opentelemetry-api"]  # the tracing tests need a current SDK, which pins the API
-    if sys.version_info >= (3, 13):  # older releases have no wheel
-        bounds["grpcio"] = "1.66.2"
     return [f"{name}=={version}" for name, version in bounds.items()]
 
 

@@ -9,10 +9,9 @@ import pkgutil
 import re
 import sys
 from contextlib import contextmanager
-from functools import cache, cached_property
+from functools import cache
 from importlib import import_module
 from threading import get_ident
-from traceback import walk_stack
 from unittest import mock
 
 from etcd_pinwheel import balancers, client, http2
@@ -52,7 +51,6 @@ def preempting_at_functions(chance):
                 and frame.f_back.f_code is not events._log.__code__  # runs only with a log handler
                 and not collecting.get(get_ident())  # no seed determines garbage collection
                 and scheduler.random.random() < chance
-                and not _holds_real_lock(frame)
             ):
                 scheduler.preempt(1)
 
@@ -68,8 +66,3 @@ def preempting_at_functions(chance):
             yield
     finally:
         gc.callbacks.remove(on_collection)
-
-
-def _holds_real_lock(innermost):
-    """Detect ``cached_property``, which has one lock per class in Python 3.11."""
-    return any(f.f_code is cached_property.__get__.__code__ for f, _ in walk_stack(innermost))

@@ -1,6 +1,6 @@
 """Run pytest in a Windows Python under Wine, against the installed wheel.
 
-    python -m tests.support.wine --python 3.12 -- tests/platforms
+    python -m tests.support.wine -- tests/platforms
 
 This needs micromamba, and Debian's wine, wine64 and binutils. The Python, its dependencies and the
 Wine prefix are cached in ``.venvs/wine-<version>``. Every run builds and installs the wheel.
@@ -22,6 +22,9 @@ from pathlib import Path
 from . import wheels
 from .paths import ROOT
 
+VERSION = "3.14"
+"""The newest Windows Python that the tests can get from conda-forge. The package requires a newer
+one, so pip has to ignore that requirement."""
 EXTRAS = ("bench", "console", "metrics", "settings", "srv", "tracing")
 TOOLS = ("wine", "wineserver", "ld", "micromamba")
 SITECUSTOMIZE = Path(__file__).with_name("wine_sitecustomize.py")
@@ -124,6 +127,7 @@ class Windows:
             for installed in self.home.glob("venv/Lib/site-packages/etcd_pinwheel*"):
                 shutil.rmtree(installed)  # much faster than pip under Wine
             pip = (self.python, "-m", "pip", "install", "--quiet", "--no-index")
+            pip += ("--ignore-requires-python",)
             self.run(*pip, f"{wheel.name}[{','.join(EXTRAS)}]", cwd=scratch)
 
     def _create_prefix(self):
@@ -171,7 +175,7 @@ def _relay(pipe):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--python", default="3.12", help="the version (default: %(default)s)")
+    parser.add_argument("--python", default=VERSION, help="the version (default: %(default)s)")
     parser.add_argument("pytest_arguments", nargs="*", help="arguments for pytest, after --")
     arguments = parser.parse_args()
     if missing := [tool for tool in TOOLS if not shutil.which(tool)]:

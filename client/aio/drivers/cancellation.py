@@ -30,7 +30,7 @@ class Cancellation:
             # An active ``async with`` keeps its bound ``__aexit__`` on the coroutine's stack.
             referents = gc.get_referents(coroutine)
             owners = [each.__self__ for each in referents if type(each) is MethodType]
-            # From Python 3.14, the stack holds the function and its ``self`` as two entries.
+            # The stack may also hold the function and its ``self`` as two entries.
             owners += [owner for each, owner in pairwise(referents) if each is aexit]
             self._timeouts += [each for each in owners if type(each) is asyncio.Timeout]
             coroutine = getattr(coroutine, "cr_await", None)

@@ -19,7 +19,7 @@ async def responses(
     endpoint: str | None,
     timeout: Duration | None,
     convert: Callable[[Reply], T],
-) -> AsyncGenerator[T, None]:
+) -> AsyncGenerator[T]:
     """Yield the converted responses of the first endpoint that starts to send them."""
     core.begin()
     source = ServerStreamSource(core.caller, rpc, endpoint, timeout)

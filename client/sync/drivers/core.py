@@ -212,7 +212,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         def help_out() -> None:
             try:
                 work()
-            finally:  # before Python 3.13, a signal can disable the timeout of the wait below
+            finally:
                 ended.put(None)
 
         helpers = 0

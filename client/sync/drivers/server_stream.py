@@ -34,7 +34,7 @@ def _responses(
     endpoint: str | None,
     timeout: Duration | None,
     convert: Callable[[Reply], T],
-) -> Generator[T, None, None]:
+) -> Generator[T]:
     core.begin()
     source = ServerStreamSource(core.caller, rpc, endpoint, timeout)
     while True:

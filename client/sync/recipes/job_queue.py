@@ -211,8 +211,8 @@ class Job:
     an alarm for the whole of the client's ``close()``, or with ``close(timeout=0)``. If you call
     :meth:`open` instead of using a block, only closing the client is recognized as a shutdown.
 
-    Some timeouts around the block look like a shutdown: anyio's ``fail_after``, asyncio's
-    ``wait_for`` on Python 3.11, and a timeout entered through an exit stack or in another task.
+    Some timeouts around the block look like a shutdown: anyio's ``fail_after``, and a timeout
+    entered through an exit stack or in another task.
 
     The worker reads its claim every third of the TTL, so :attr:`lost` is also set if the lease is
     alive but the claim is gone or unreadable.

@@ -116,7 +116,7 @@ def _target_of(endpoint: Endpoint) -> str:
 
 
 def _proxy_options(url: str) -> Options:
-    # Credentials go in a header: grpcio 1.60 bypasses a proxy whose password has an encoded "@"
+    # Credentials go in a header, so that they do not depend on how grpcio parses a URL
     proxy = parse_proxy(url)
     host = f"[{proxy.host}]" if ":" in proxy.host else proxy.host
     options = [("grpc.http_proxy", f"http://{host}:{proxy.port}")]

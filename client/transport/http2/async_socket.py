@@ -50,7 +50,7 @@ class Wire(asyncio.Protocol):
         """Called once when the connection is lost, before its calls fail."""
         self.on_goaway: Callable[[GoAway], None] | None = None
         self._goaway_reports: list[Callable[[], None]] = []
-        self._opening: Generator[bytes, bytes, None] | None = self.session.opening()
+        self._opening: Generator[bytes, bytes] | None = self.session.opening()
         self._transport: asyncio.Transport | None = None
         self._flush_scheduled = False
         self._clock = request_clock(counts_sleep=True)

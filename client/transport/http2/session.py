@@ -69,7 +69,7 @@ class Http2Session:
             self.early_call = new_call(block, self.setup.max_receive_bytes, request.message)
             self.http2.start(self.early_call)
 
-    def opening(self) -> Generator[bytes, bytes, None]:
+    def opening(self) -> Generator[bytes, bytes]:
         """Run all handshakes as a generator that yields output and is sent input.
 
         Raises ConnectFailed, ProxyRefused or SSLError.

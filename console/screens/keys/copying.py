@@ -55,7 +55,7 @@ async def _copy(etcd: Reader, fields: Fields, *, is_rename: bool) -> Plan:
         if await etcd.count(target.start, target.end):
             raise ActionRejected(say("keys.destination-used", to))
 
-    async def changes() -> AsyncGenerator[Change, None]:
+    async def changes() -> AsyncGenerator[Change]:
         async for page in pages(etcd, keys, revision=revision):
             for kv in page:
                 key = target.start + kv.key.removeprefix(source.start)

@@ -70,7 +70,7 @@ async def delete(context: ViewContext, fields: Fields) -> Plan:
     keys = remaining_range(whole, fields)
     revision, count = await revision_and_count(context.etcd, keys)
 
-    async def changes() -> AsyncGenerator[Change, None]:
+    async def changes() -> AsyncGenerator[Change]:
         async for page in pages(context.etcd, keys, revision=revision):
             for kv in page:
                 yield Change(kv.key, kv, None)

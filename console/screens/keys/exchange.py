@@ -221,7 +221,7 @@ async def import_file(context: ViewContext, fields: Fields) -> Plan:
     return Plan(_changes(context.etcd, file), "copy", revision, "keys.did-import", known=known)
 
 
-async def _changes(etcd: Reader, file: ExportFile) -> AsyncGenerator[Change, None]:
+async def _changes(etcd: Reader, file: ExportFile) -> AsyncGenerator[Change]:
     async for key, current in each_at(etcd, dict.fromkeys(file.entries, 0)):
         entry = file.entries[key]
         if current is None:

@@ -57,7 +57,7 @@ class Change:
 class Plan:
     """The remaining changes of an action, which are read lazily."""
 
-    changes: AsyncGenerator[Change, None]
+    changes: AsyncGenerator[Change]
     origin: Origin
     revision: int
     """The store's revision before the changes."""
@@ -90,7 +90,7 @@ class Parts:
 Planner: TypeAlias = Callable[[ViewContext, Fields], Awaitable[Plan]]
 
 
-async def only(change: Change) -> AsyncGenerator[Change, None]:
+async def only(change: Change) -> AsyncGenerator[Change]:
     """Yield the change of a single-key action."""
     yield change
 

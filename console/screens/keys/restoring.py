@@ -31,7 +31,7 @@ async def restore_keys(context: ViewContext, fields: Fields) -> Plan:
     current = dict([each async for each in each_at(etcd, dict.fromkeys(keys, 0))])
     former = dict([each async for each in each_at(etcd, dict.fromkeys(keys, at))])
 
-    async def changes() -> AsyncGenerator[Change, None]:
+    async def changes() -> AsyncGenerator[Change]:
         for key, before in former.items():
             if before or current[key]:
                 yield _revert(key, before, current[key])
@@ -71,7 +71,7 @@ async def restore_prefix(context: ViewContext, fields: Fields) -> Plan:
     existing = await names_in(etcd, keys)
     missing = {key: former[key] for key in sorted(former) if key in keys and key not in existing}
 
-    async def changes() -> AsyncGenerator[Change, None]:
+    async def changes() -> AsyncGenerator[Change]:
         async for key, before in each_at(etcd, missing):
             if before is not None:
                 yield _revert(key, before, None)

@@ -105,5 +105,5 @@ def test_counts_are_extrapolated_by_the_slowness():
 
 
 def test_workers_do_not_need_the_main_module():
-    """Only a forked worker has it, and Python 3.14 no longer forks by default."""
+    """Only a forked worker has it, and Python does not fork by default."""
     assert command.simulate.__module__ != command.__name__

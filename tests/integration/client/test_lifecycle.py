@@ -53,7 +53,7 @@ def test_closing_leaves_no_thread_and_no_socket(server: LocalMember) -> None:
 
 
 async def test_closing_leaves_no_task_and_no_socket(server: LocalMember) -> None:
-    """Except for the socket pair that grpc.aio creates once, and that 1.60 sometimes recreates."""
+    """Except for the socket pair that grpc.aio creates once."""
     first = AsyncClient([server.endpoint])
     await first.put("k", "v")
     await first.close()

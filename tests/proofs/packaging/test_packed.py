@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import venv
 import zipfile
 from collections.abc import Sequence
 from pathlib import Path
@@ -18,8 +19,6 @@ from tests.support.plugins.builds import prebuilt
 
 PACKAGE = Path(etcd_pinwheel.__file__).parent
 PROGRAM = Path(__file__).with_name("packed_program.py")
-FROZEN_PYTHON = "python=3.12"
-"""PyInstaller needs a shared libpython, which conda-forge's newest Pythons lack."""
 
 
 @pytest.fixture(scope="module")
@@ -54,11 +53,9 @@ def test_a_program_uses_a_zip_file(archive: Path) -> None:
 
 @prebuilt
 def frozen_program(directory: Path) -> Path:
-    """PyInstaller finds the package's hook by itself."""
+    """PyInstaller finds the package's hook by itself. It needs a Python with a shared libpython."""
     home = directory / "python"
-    create = ["micromamba", "create", "--yes", "--quiet", f"--prefix={home}"]
-    channel = ["--override-channels", "--channel=conda-forge"]
-    subprocess.run([*create, *channel, FROZEN_PYTHON], check=True)
+    venv.create(home, symlinks=True)
     python = home / "bin" / "python"
     install = [sys.executable, "-m", "uv", "--quiet", "pip", "install", f"--python={python}"]
     packages = ["--constraint=constraints.txt", "pyinstaller", "--editable=.[settings]"]

@@ -1,24 +1,19 @@
-"""A CPU-only PyTorch in a separate environment under ``.venvs/``.
-
-It is conda-forge's build, because PyPI's Linux wheel needs the CUDA libraries.
-"""
+"""PyTorch in a separate environment under ``.venvs/``, because it takes several gigabytes."""
 
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
+import venv
 from pathlib import Path
 
 from benchmarks.support.third_party_clients import ENVIRONMENTS, install, reason
 from tests.support.paths import ROOT
 
 HOME = ENVIRONMENTS / "torch"
-PACKAGES = ("pytorch=2.13=cpu_generic*", "python=3.12")
-"""PyTorch has no build for the newest Python, on which the tests may run."""
-REQUIREMENTS = ["python-etcd==0.4.5", f"--editable={ROOT}"]
-"""The dependency of PyTorch's built-in etcd backends, and this package."""
+REQUIREMENTS = ["torch==2.16.0", "numpy", "python-etcd==0.4.5", f"--editable={ROOT}"]
+"""python-etcd is the dependency of PyTorch's built-in etcd backends."""
 
 
 class TorchUnavailable(Exception):
@@ -28,7 +23,7 @@ class TorchUnavailable(Exception):
 def programs() -> Path:
     """Return the directory of ``torchrun`` and ``python``, creating it if necessary."""
     ENVIRONMENTS.mkdir(exist_ok=True)
-    contents, made_from = "\n".join([*PACKAGES, *REQUIREMENTS]), HOME / "made-from.txt"
+    contents, made_from = "\n".join(REQUIREMENTS), HOME / "made-from.txt"
     if not made_from.exists() or made_from.read_text() != contents:
         _create()
         made_from.write_text(contents)
@@ -36,14 +31,8 @@ def programs() -> Path:
 
 
 def _create() -> None:
-    if shutil.which("micromamba") is None:
-        raise TorchUnavailable("torch is installed with micromamba, which is not on the PATH")
-    shutil.rmtree(HOME, ignore_errors=True)
-    create = ["micromamba", "create", "--yes", "--quiet", f"--prefix={HOME}"]
-    channel = ["--override-channels", "--channel=conda-forge"]
     try:
-        command = [*create, *channel, *PACKAGES]
-        subprocess.run(command, check=True, capture_output=True, text=True)
+        venv.create(HOME, clear=True, symlinks=True)
         install(HOME / "bin" / "python", REQUIREMENTS)
     except (subprocess.SubprocessError, OSError) as error:
         raise TorchUnavailable(f"torch could not be installed: {reason(error)}") from error

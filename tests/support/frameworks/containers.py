@@ -6,7 +6,6 @@ network is an isolated bridge, and names resolve only through a hosts file.
 
 from __future__ import annotations
 
-import ctypes
 import json
 import os
 import shlex
@@ -28,7 +27,6 @@ from tests.support.waiting import eventually
 from .programs import WAIT_SECONDS
 
 TOOLS = ("unshare", "nsenter", "mount", "chroot", "ip")
-CLONE_NEWNET = 0x40000000
 BASE_ENVIRON = {"PATH": "/opt/python/bin:/usr/bin:/bin", "HOME": "/"}
 OFFLINE = {"PIP_NO_INDEX": "1", "PIP_NO_BUILD_ISOLATION": "0"}  # pip reads this 0 as "none"
 """Make pip build and install the package offline, with the libraries that are already installed."""
@@ -261,10 +259,9 @@ def _configure(link: str, host: str, before: str) -> None:
 @contextmanager
 def own_network() -> Iterator[None]:
     """Move this thread, and the threads and processes that it starts, into an empty network."""
-    libc = ctypes.CDLL(None, use_errno=True)  # os.unshare comes with Python 3.12
     with Path("/proc/thread-self/ns/net").open("rb") as former:
-        assert libc.unshare(CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
+        os.unshare(os.CLONE_NEWNET)
         try:
             yield
         finally:
-            assert libc.setns(former.fileno(), CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
+            os.setns(former, os.CLONE_NEWNET)

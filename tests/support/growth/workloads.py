@@ -35,7 +35,7 @@ async def each_client(run, operate):
         return await operate(etcd)
 
     async with run.counting(run.n):
-        return await asyncio.gather(*map(arrive, clients, run.delays()))
+        return await asyncio.gather(*map(arrive, clients, run.delays(), strict=False))
 
 
 def arrival_seconds(run):

@@ -200,7 +200,7 @@ def releases_with_changed_pages(pages: list[str], docs: Path = ROOT / "docs") ->
         former = integration_pages(release)
         if former.keys() >= set(pages):
             texts = [former[page] for page in pages]
-            if not all(map(_is_covered_by, texts, current)):
+            if not all(map(_is_covered_by, texts, current, strict=False)):
                 changed[release] = tuple(map(_runnable_parts, texts))
     return list(untested(changed, (), lambda parts: parts))
 

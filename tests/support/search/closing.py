@@ -163,7 +163,7 @@ async def _use_and_close(world, app, client, session, random):
     weights = _OPERATIONS | _LEADERS if app.closes_leaders else _OPERATIONS
     operations = random.choices(list(weights), list(weights.values()), k=len(delays))
     async with asyncio.TaskGroup() as group:
-        tasks = [group.create_task(each) for each in map(perform, operations, delays)]
+        tasks = [group.create_task(each) for each in map(perform, operations, delays, strict=False)]
         await asyncio.sleep(lifetime)
         session.closing_at = world.now
         await client.close()

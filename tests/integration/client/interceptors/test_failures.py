@@ -328,6 +328,5 @@ def test_a_tls_mismatch_is_reported(
 def test_a_tls_client_reports_a_plaintext_server(server: LocalMember, connect: Connect) -> None:
     with connect(f"https://{server.endpoint}", timeout=1.0) as client:
         wait_for_reason(client)
-        # grpcio before 1.63 does not say that it was in the handshake
         with pytest.raises(NotSent, match=r"(?i)tls|ssl|handshake|https://.*(closed|reset)"):
             client.put("k", "v")

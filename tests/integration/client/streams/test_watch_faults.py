@@ -111,10 +111,10 @@ def test_compaction_raises_after_the_buffered_events(
 ) -> None:
     """#134: an endless loop if the needed history was compacted during an outage."""
     client = connect([proxy.endpoint])
-    with client.watch("w") as watch, client.watch("told") as sentinel:
+    with client.watch("w") as watch, client.watch("told") as marker:
         written(direct, range(2))
         direct.put("told", "after both")
-        assert values(sentinel, 1) == [b"after both"]  # on the same stream: both are buffered
+        assert values(marker, 1) == [b"after both"]  # on the same stream: both are buffered
         assert values(watch, 1) == [b"0"]
         proxy.refuse()
         written(direct, range(2, 6))

@@ -5,8 +5,6 @@ import sys
 
 import pytest
 
-from tests.support.plugins.skips import skip_as_not_applicable
-
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 LAUNCHER = """
@@ -41,8 +39,6 @@ asyncio.run(main())
     ids=["legacy", "isolated-async", "isolated-blocking"],
 )
 def test_a_client_works_or_fails_clearly(kind, program, outcome, server):
-    if sys.version_info < (3, 14):
-        skip_as_not_applicable("subinterpreters are public since Python 3.14")
     command = [sys.executable, "-c", LAUNCHER, kind, program.format(endpoint=server.endpoint)]
     done = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60)
     assert outcome in done.stdout

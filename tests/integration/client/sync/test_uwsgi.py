@@ -77,8 +77,8 @@ postfork(lambda: etcd.lease(ttl=60).open())
 @contextmanager
 def serving(program: str, server: LocalMember, folder: Path, *options: str) -> Iterator[str]:
     """Run a program under uWSGI; yield its address."""
-    if sys.platform != "linux" or sys.version_info >= (3, 14):
-        skip_as_not_applicable("pyuwsgi has no wheel for this Python")
+    if sys.platform != "linux":
+        skip_as_not_applicable("pyuwsgi has no wheel for this platform")
     if not UWSGI.exists():
         pytest.skip("needs pyuwsgi")
     (folder / "served.py").write_text(program)

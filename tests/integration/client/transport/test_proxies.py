@@ -8,13 +8,12 @@ from base64 import b64decode
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from etcd_pinwheel import NotSent, OutcomeUnknown, RequestTooLarge
+from etcd_pinwheel import NotSent, RequestTooLarge
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.client.intermediaries import WAIT_SECONDS, Tunnel, running
@@ -113,10 +112,7 @@ def test_the_cluster_id_check_passes_through_a_proxy(between, server, connect):
 @pytest.mark.parametrize("idle_seconds", [60])
 def test_a_request_above_the_limit_of_nginx_is_rejected_as_too_large(between, connect):
     client = connect([between], timeout=WAIT_SECONDS)
-    expected = pytest.raises(RequestTooLarge, match="client_max_body_size")
-    if client.config.transport == "grpcio" and version("grpcio").startswith(("1.60.", "1.61.")):
-        expected = pytest.raises(OutcomeUnknown)  # it drops the status of an HTML response
-    with expected:
+    with pytest.raises(RequestTooLarge, match="client_max_body_size"):
         client.put("k", bytes(1_200_000))
     assert client.get("k") is None
 

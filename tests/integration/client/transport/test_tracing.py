@@ -82,7 +82,7 @@ asyncio.run(main())
 
 
 def run(program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-    quiet = "ignore:This process"  # is multi-threaded: Python 3.12 and later warn of its fork
+    quiet = "ignore:This process"  # is multi-threaded: Python warns of its fork
     command = [sys.executable, "-W", quiet, "-c", program, *arguments]
     return subprocess.run(
         command, capture_output=True, text=True, timeout=WAIT_SECONDS, check=False

@@ -300,7 +300,7 @@ async def test_a_stream_of_json_ends_when_too_much_is_unread(serve: Any, raw: An
     """Nothing else would end it: its stream is forgotten, also when the connection ends."""
     ended = asyncio.Event()
 
-    async def lines() -> AsyncGenerator[bytes, None]:
+    async def lines() -> AsyncGenerator[bytes]:
         try:
             while True:
                 yield b"{}"

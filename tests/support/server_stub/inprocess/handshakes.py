@@ -26,7 +26,7 @@ def shake_hands(server: ssl.SSLContext, client: ssl.SSLContext) -> tuple[ssl.SSL
 def client_context(authority: Path, certificate: Path | None = None) -> ssl.SSLContext:
     """Return a client context, optionally with a certificate whose key file is next to it."""
     context = ssl.create_default_context(cafile=str(authority))
-    context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default since Python 3.13
+    context.verify_flags |= ssl.VERIFY_X509_STRICT  # as in ssl.create_default_context
     if certificate is not None:
         context.load_cert_chain(certificate, certificate.with_suffix(".key"))
     return context

@@ -99,7 +99,7 @@ class Stream:
     def __init__(self, rpc: Rpc[Any, Any], serve: Any, metadata: dict[str, str], run: Any) -> None:
         self._rpc, self._run = rpc, run
         self._requests: asyncio.Queue[Any] = asyncio.Queue()
-        self._replies: AsyncGenerator[Any, None] = serve(self._sent(), Call(metadata))
+        self._replies: AsyncGenerator[Any] = serve(self._sent(), Call(metadata))
 
     async def _sent(self) -> AsyncIterator[Any]:
         while (request := await self._requests.get()) is not None:

@@ -85,6 +85,6 @@ def mail_differences(network: Network, sender: int, to: int, expected: list[str]
     """Compare the messages from one member to another with the expected ones, in order."""
     in_flight = [m for m in network.in_flight if (m.sender, m.to) == (sender, to)]
     wanted = [word for word in expected if word != NOTHING]
-    if len(in_flight) == len(wanted) and all(map(agrees, wanted, in_flight)):
+    if len(in_flight) == len(wanted) and all(map(agrees, wanted, in_flight, strict=False)):
         return []
     return [f"the mail is {' '.join(map(shown, in_flight)) or NOTHING}, not {' '.join(expected)}"]

@@ -15,7 +15,7 @@ import socket
 from dataclasses import dataclass
 
 from pydantic import BaseModel
-from typing_extensions import TypedDict
+from typing import TypedDict
 
 class Billing(BaseModel):
     pool_size: int

@@ -1,6 +1,6 @@
 """A deeply nested stored field is rejected before it is formatted, which takes quadratic time.
 
-From Python 3.14 on, only the size of the stack limits what the JSON parser accepts.
+Only the size of the stack limits what the JSON parser accepts.
 """
 
 import pytest

@@ -50,7 +50,7 @@ class Services:
             await self.act()
             return rpc.reply()
 
-        async def many(request: Any, call: Call) -> AsyncGenerator[Any, None]:
+        async def many(request: Any, call: Call) -> AsyncGenerator[Any]:
             for each in [each async for each in request] if rpc.client_streaming else [request]:
                 self.asked.append((rpc.path, each))
             yield rpc.reply()

@@ -61,7 +61,7 @@ class FakeMember:
         fake: Any = self
         return guarded(method, fake, fake, fake, learner_reads)
 
-    async def while_led(self, replies: AsyncGenerator[Any, None]) -> AsyncGenerator[Any, None]:
+    async def while_led(self, replies: AsyncGenerator[Any]) -> AsyncGenerator[Any]:
         self.led += 1
         async for reply in replies:
             yield reply
@@ -76,7 +76,7 @@ async def _serve_one(request: Any, call: Call) -> str:
     return "served"
 
 
-async def _serve_many(request: Any, call: Call) -> AsyncGenerator[str, None]:
+async def _serve_many(request: Any, call: Call) -> AsyncGenerator[str]:
     yield "served"
 
 

@@ -379,7 +379,7 @@ async def test_a_stream_waits_for_a_client_that_reads_slowly(serve: Any, http1: 
     pieces = 0
     ended = asyncio.Event()
 
-    async def lines() -> AsyncGenerator[bytes, None]:
+    async def lines() -> AsyncGenerator[bytes]:
         nonlocal pieces
         try:
             while True:

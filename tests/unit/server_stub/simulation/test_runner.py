@@ -3,7 +3,6 @@
 import asyncio
 import gc
 import signal
-import sys
 import tempfile
 import threading
 from contextlib import asynccontextmanager, closing, suppress
@@ -118,11 +117,8 @@ def test_an_error_in_a_task_that_nothing_awaits_fails_the_run(seconds):
 
 
 def test_broken_and_open_connections_of_an_application_server_do_not_fail_the_run():
-    # Before Python 3.11.7, start_server leaves a handler's error unretrieved, which fails a run
-    unhandled = [ConnectionResetError] if sys.version_info < (3, 11, 7) else []
-
     async def serve(reader, writer):
-        with closing(writer), suppress(*unhandled):
+        with closing(writer):
             writer.write(writer.get_extra_info("socket").getpeername()[0].encode())
             await reader.read()
 

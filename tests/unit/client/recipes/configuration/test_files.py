@@ -56,7 +56,7 @@ def test_other_code_pages_require_an_encoding(name: str, tmp_path: Path) -> None
 
 @pytest.mark.parametrize("at", [",", "}"])
 def test_trailing_comma_is_found_on_every_python_version(at: str) -> None:
-    """Since Python 3.13, the error points at the comma instead of the token after it."""
+    """The error points at the comma instead of the token after it."""
     text = '{"a": 1,\n}'
     error = json.JSONDecodeError("", text, text.index(at))
     assert json_problem(error).startswith("line 1 has a trailing comma")

@@ -5,12 +5,11 @@ from datetime import date, timedelta
 from decimal import Decimal
 from enum import Enum
 from pathlib import PurePosixPath
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, TypedDict
 
 import pydantic
 import pytest
 from pydantic import AliasChoices, AliasPath, BaseModel, Field, SecretStr, computed_field
-from typing_extensions import TypedDict
 
 from etcd_pinwheel import InvalidArgument, Section
 from etcd_pinwheel.client.recipes.configuration.model import StoredModel, checker

@@ -7,13 +7,12 @@ import pickle
 from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
-from typing import Any
+from typing import Any, TypedDict
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import BaseModel, SecretStr
-from typing_extensions import TypedDict
 
 from etcd_pinwheel import InvalidArgument, SettingsError
 from etcd_pinwheel.client.recipes.configuration.cache_file import ReleaseCacheFile

@@ -1,10 +1,10 @@
 """Resolved secrets are recognized in the values to publish, and equal values are not."""
 
 import dataclasses
+from typing import TypedDict
 
 import pytest
 from pydantic import BaseModel, Field, HttpUrl, SecretStr
-from typing_extensions import TypedDict
 
 from etcd_pinwheel import InvalidArgument, Section
 from etcd_pinwheel.client.recipes.configuration.model import checker
