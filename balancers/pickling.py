@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import MISSING, fields
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-def accepts_older_pickles(cls: type[T]) -> type[T]:
+def accepts_older_pickles[T](cls: type[T]) -> type[T]:
     """Make a frozen dataclass with slots fill in the defaults of fields that a pickle lacks.
 
     Such a class pickles its fields by position, so new fields must come last.

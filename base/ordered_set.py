@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
-
-T = TypeVar("T")
+from typing import TYPE_CHECKING
 
 
-class OrderedSet(dict[T, None]):
+class OrderedSet[T](dict[T, None]):
     """A set that iterates in insertion order. Use it where the order has an effect.
 
     The order of a ``set`` depends on memory addresses and on ``PYTHONHASHSEED``, so a simulation

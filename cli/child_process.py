@@ -6,13 +6,11 @@ import errno
 import os
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from ..client.platforms import max_command_bytes, max_variable_bytes, resolve_command, variable_text
 from .exits import BadArguments, Failure
 from .output.quoting import quoted
-
-T = TypeVar("T")
 
 _MAX_SHOWN_KEY_BYTES: Final = 200
 
@@ -32,7 +30,7 @@ def start_command(
     return start_with(spawn, command, variables, key=key)
 
 
-def start_with(
+def start_with[T](
     spawn: Callable[[Sequence[str], Mapping[str, str]], T],
     command: Sequence[str],
     variables: Mapping[str, bytes],

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 from functools import cached_property, update_wrapper
 from types import TracebackType
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Self
 
 import click
 
@@ -23,9 +23,6 @@ from .local_policy import allow_local_import
 from .output.logs import enable_debug_logs, escaping_last_resort
 from .output.output import Output
 from .output.releases import LATEST
-
-P = ParamSpec("P")
-R = TypeVar("R")
 
 
 class Session:
@@ -127,7 +124,7 @@ class Session:
         self._exit_stack.close()
 
 
-def with_session(command: Callable[Concatenate[Session, P], R]) -> Callable[P, R]:
+def with_session[**P, R](command: Callable[Concatenate[Session, P], R]) -> Callable[P, R]:
     """Decorate a command so that it receives a session as its first argument."""
 
     def run(*args: P.args, **kwargs: P.kwargs) -> R:

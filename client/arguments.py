@@ -15,14 +15,11 @@ from datetime import timedelta
 from functools import partial, wraps
 from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from numbers import Real
-from typing import Any, Final, NoReturn, ParamSpec, TypeAlias, TypeVar, cast
+from typing import Any, Final, NoReturn, TypeAlias, cast
 
 from google.protobuf.message import Message
 
 from .errors import InvalidArgument, raise_as_misuse
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 Duration: TypeAlias = float | timedelta
 """A number of seconds, or a ``timedelta``."""
@@ -67,14 +64,14 @@ def is_async(function: object) -> bool:
     return any(iscoroutinefunction(each) or isasyncgenfunction(each) for each in _bodies(function))
 
 
-def plain_function(field: str, value: T) -> T:
+def plain_function[T](field: str, value: T) -> T:
     """Validate a function that neither client awaits."""
     if is_async(value):
         raise InvalidArgument(f"{field} must be a function that is not async; got {value!r}")
     return callback(field, value, can_await=False)
 
 
-def callback(field: str, value: T, *, can_await: bool) -> T:
+def callback[T](field: str, value: T, *, can_await: bool) -> T:
     """Validate a function that the asyncio client awaits, and whose body must run when called."""
     if not callable(value):
         raise InvalidArgument(f"{field} must be a function; got {value!r}")
@@ -173,7 +170,7 @@ def is_text(value: Any) -> bool:
     return True
 
 
-def checks_arguments(build: Callable[P, T]) -> Callable[P, T]:
+def checks_arguments[**P, T](build: Callable[P, T]) -> Callable[P, T]:
     """Decorate a request builder so that it raises InvalidArgument for bad values, as calls do."""
 
     @wraps(build)

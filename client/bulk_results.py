@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeVar, overload
+from typing import Any, overload
 
 from .keys import KeyLike, to_bytes
 from .results import KeyValue
-
-T = TypeVar("T")
 
 
 class _KeyContainer(Container[KeyLike]):
@@ -43,7 +41,7 @@ class GetManyResult(_KeyContainer, Mapping[bytes, KeyValue]):
     @overload
     def get(self, key: KeyLike, /, default: KeyValue) -> KeyValue: ...
     @overload
-    def get(self, key: KeyLike, /, default: T) -> KeyValue | T: ...
+    def get[T](self, key: KeyLike, /, default: T) -> KeyValue | T: ...
     def get(self, key: KeyLike, /, default: Any = None) -> Any:
         """Look up a key that may be missing.
 

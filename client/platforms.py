@@ -45,7 +45,7 @@ def signal_action_saver() -> Callable[[int], Callable[[], object] | None]:
         import ctypes
 
         sigaction = ctypes.PyDLL(None).sigaction
-    except (ImportError, OSError, AttributeError):  # such as a static build of Python
+    except ImportError, OSError, AttributeError:  # such as a static build of Python
         return lambda _: None
     new_action = ctypes.c_uint64 * 32  # larger than the struct on any system
 

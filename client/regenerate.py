@@ -30,8 +30,8 @@ TOKENS: Final = {
 """Names that differ, besides those of the generated classes, which lose their ``Async``."""
 
 CODE: Final = {
-    "Generator[bytes, None]": "Iterator[bytes]",
-    "Generator[Response, None]": "Iterator[Response]",
+    "Generator[bytes]": "Iterator[bytes]",
+    "Generator[Response]": "Iterator[Response]",
     "import Generator,": "import Iterator,",
     "import Generator\n": "import Iterator\n",
     "import Awaitable, Callable": "import Callable",

@@ -21,7 +21,7 @@ def claims_of(text: str) -> dict[str, Any]:
 
     try:
         claims = json.loads(base64.urlsafe_b64decode(text.split(".")[1] + "=="))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return claims if isinstance(claims, dict) else {}
 

@@ -200,7 +200,7 @@ class _Scanner(TabScanner):
             return super().fetch_more_tokens()
         except TooDeep:
             raise _ScanFailed(self.reader.index, "too-deep") from None
-        except (ValueError, OverflowError):  # An escape sequence beyond Unicode.
+        except ValueError, OverflowError:  # An escape sequence beyond Unicode.
             raise _ScanFailed(self.reader.index, "bad-escape") from None
 
 

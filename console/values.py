@@ -146,7 +146,7 @@ def kubernetes_kind(value: bytes) -> str:
         fields = dict(_fields(value.removeprefix(KUBERNETES)))
         names = dict(_fields(fields[1]))
         return " ".join(names[each].decode() for each in (1, 2) if each in names)
-    except (IndexError, KeyError, ValueError):
+    except IndexError, KeyError, ValueError:
         return "Kubernetes"
 
 

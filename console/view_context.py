@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ..client.errors import EtcdError
 from .sources.present import Present
 from .sources.source import Source, SourceCache, any_change
-
-S = TypeVar("S", bound=Source)
 
 FIRST_RESPONSE_SECONDS: Final = 10.0
 SHORT_SECONDS: Final = 0.3
@@ -75,7 +73,7 @@ class ViewContext:
         is_stale = self.moment.is_now and any(source.error for source in self._used)
         return latest.seconds if latest and is_stale else None
 
-    async def use(
+    async def use[S: Source](
         self,
         kind: Callable[..., S],
         *about: Hashable,
@@ -84,7 +82,7 @@ class ViewContext:
         """Return a source as soon as it has data. Raise its error if it has none."""
         return await self._use(kind, about, timeout_seconds, is_needed=True)
 
-    async def use_if_known(
+    async def use_if_known[S: Source](
         self, kind: Callable[..., S], *about: Hashable, timeout_seconds: float = 0.0
     ) -> S | None:
         """Return an optional source, or None if it has no data yet.
@@ -93,10 +91,10 @@ class ViewContext:
         """
         try:
             return await self._use(kind, about, timeout_seconds, is_needed=False)
-        except (EtcdError, TimeoutError):
+        except EtcdError, TimeoutError:
             return None
 
-    async def _use(
+    async def _use[S: Source](
         self, kind: Callable[..., S], about: Sequence[Hashable], seconds: float, *, is_needed: bool
     ) -> S:
         while True:

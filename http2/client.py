@@ -8,7 +8,7 @@ same for REFUSED_STREAM, but HAProxy also sends it after losing a forwarded requ
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import ClassVar, Final, Generic, NamedTuple
+from typing import ClassVar, Final, NamedTuple
 
 from . import frames
 from .connection import ConnectionFailed, Http2, violation
@@ -23,7 +23,7 @@ from .frames import (
     Setting,
     unpack_header,
 )
-from .header_blocks import Head, HeadDecoder, Malformed
+from .header_blocks import HeadDecoder, Malformed
 from .hpack_decoder import Header
 from .outbox import Outbox
 from .stream import Stream
@@ -51,7 +51,7 @@ class GoAway(NamedTuple):
     text: str
 
 
-class ClientStream(Stream, Generic[Head]):
+class ClientStream[Head](Stream):
     """A request that this side has opened. ``on_open`` sends it."""
 
     id = 0
@@ -72,7 +72,7 @@ class ClientStream(Stream, Generic[Head]):
         """Handle the end of a stream that got no response."""
 
 
-class ClientSide(Http2[Head, ClientStream[Head]]):
+class ClientSide[Head](Http2[Head, ClientStream[Head]]):
     """The frames, streams and flow control of a connection to a server.
 
     The server's limits are known once its SETTINGS have arrived (``is_ready``). Streams beyond the

@@ -13,17 +13,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import ClassVar, Final, Generic, TypeVar
+from typing import ClassVar, Final
 
 from . import frames
 from .flood_limits import FloodBudget
 from .frames import ErrorCode, Setting
-from .header_blocks import Head, HeadDecoder, Malformed
+from .header_blocks import HeadDecoder, Malformed
 from .hpack_decoder import BadBlock, HeaderBomb
 from .outbox import Outbox
 from .stream import Stream
-
-S = TypeVar("S", bound=Stream)
 
 _STREAMS_A_TOKEN: Final = 64
 """Changing the windows of so many streams takes as long as handling one cheap frame."""
@@ -47,7 +45,7 @@ class _OpenBlock:
     data: bytearray = field(default_factory=bytearray)
 
 
-class Http2(Generic[Head, S]):
+class Http2[Head, S: Stream]:
     """Frames, streams and flow control of one connection."""
 
     stream_window: ClassVar[int]

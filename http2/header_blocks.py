@@ -8,11 +8,9 @@ not use the table, so that its blocks are constants.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from .hpack_decoder import Decoder, Header
-
-Head = TypeVar("Head")
 
 _CACHED_BLOCKS: Final = 256
 _CACHED_BLOCK_BYTES: Final = 512
@@ -30,7 +28,7 @@ class Malformed(Exception):
     """Headers that are not allowed in HTTP/2 (RFC 9113, 8.1.1): the stream is reset."""
 
 
-class HeadDecoder(Generic[Head]):
+class HeadDecoder[Head]:
     """Decodes the header blocks of one connection, in the order received."""
 
     def __init__(

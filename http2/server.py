@@ -3,24 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from typing import ClassVar, Final, Protocol, TypeVar
+from typing import ClassVar, Final, Protocol
 
 from . import frames
 from .connection import Http2, calm, violation
 from .flood_limits import PingPolicy
 from .frames import ErrorCode, Setting
-from .header_blocks import Head, HeadDecoder, Malformed
+from .header_blocks import HeadDecoder, Malformed
 from .hpack_decoder import Header
 from .outbox import Outbox
 from .stream import Stream
-
-Received = TypeVar("Received", contravariant=True)
 
 MAX_STREAMS: Final = 65_536
 """The most streams of one connection, even if a larger number is configured."""
 
 
-class Listener(Protocol[Received]):
+class Listener[Received](Protocol):
     """Serves the streams of a connection."""
 
     @property
@@ -36,7 +34,7 @@ class Listener(Protocol[Received]):
         """The client has answered a ping."""
 
 
-class ServerSide(Http2[Head, Stream]):
+class ServerSide[Head](Http2[Head, Stream]):
     """The frames, streams and flow control of one client's connection."""
 
     stream_window: ClassVar[int] = 256 * 1024

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from google.protobuf.message import Message
 
-Request = TypeVar("Request", bound=Message)
-Reply = TypeVar("Reply", bound=Message)
-
 
 @dataclass(frozen=True, eq=False)
-class Rpc(Generic[Request, Reply]):
+class Rpc[Request: Message, Reply: Message]:
     """One RPC, compared and hashed by identity: :mod:`.rpcs` has the only object for each."""
 
     path: str

@@ -149,7 +149,7 @@ class Acceptor:
         for _ in range(_ACCEPT_BATCH_SIZE):
             try:
                 accepted, caller = listener.accept()
-            except (BlockingIOError, InterruptedError, ConnectionError):
+            except BlockingIOError, InterruptedError, ConnectionError:
                 return
             except OSError as error:
                 address = _format_address(listener.getsockname())
@@ -236,7 +236,7 @@ class ProtocolServer:
         try:
             async with asyncio.timeout(_FIRST_BYTE_SECONDS):
                 first = await _peek_first_byte(accepted)
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             first = b""
         if first:
             await self._handshake(accepted, caller, tls if first == _TLS_HANDSHAKE else None)

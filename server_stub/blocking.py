@@ -6,12 +6,9 @@ import asyncio
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-async def in_thread(work: Callable[[], T], *, cancelled: threading.Event | None = None) -> T:
+async def in_thread[T](work: Callable[[], T], *, cancelled: threading.Event | None = None) -> T:
     """Run ``work`` in a thread, and defer any cancellation until the thread has finished.
 
     The caller's cleanup therefore never races with the thread, for example over a file.

@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Final, Generic, Protocol, TypeAlias, TypeVar
+from typing import Final, Protocol, TypeAlias
 
 LEADER, FOLLOWER, MINORITY, MAJORITY, ALL = "leader", "follower", "minority", "majority", "all"
 ROLES: Final = (LEADER, FOLLOWER, MINORITY, MAJORITY, ALL)
@@ -95,10 +95,7 @@ class Process(Protocol):
     def resume(self) -> None: ...
 
 
-Member = TypeVar("Member", bound=Process)
-
-
-class MemberFaults(ABC, Generic[Member]):
+class MemberFaults[Member: Process](ABC):
     """The active faults of a cluster's members, which are identified by name.
 
     It injects the kinds that are a state of a member. A stall and the operations are sequences of

@@ -9,9 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class Wakeups:
@@ -39,7 +37,7 @@ class Wakeups:
             resume()
 
 
-class _BatchedFuture(asyncio.Future[T]):
+class _BatchedFuture[T](asyncio.Future[T]):
     """A future that resumes one light task through its :class:`Wakeups`, however it ends."""
 
     __slots__ = ("resume", "wakeups")
@@ -96,7 +94,7 @@ class LightTask:
                 awaited = self._coroutine.throw(asyncio.CancelledError())
             else:
                 awaited = self._coroutine.send(None)
-        except (StopIteration, asyncio.CancelledError):
+        except StopIteration, asyncio.CancelledError:
             return
         except Exception as error:
             self._loop.call_exception_handler({"message": "light task failed", "exception": error})

@@ -64,7 +64,7 @@ def _is_valid(certificate_file: Path, key_file: Path) -> bool:
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate_file, key_file)
         certificate = x509.load_pem_x509_certificate(certificate_file.read_bytes())
-    except (OSError, ValueError):  # includes ssl.SSLError
+    except OSError, ValueError:  # includes ssl.SSLError
         return False
     return datetime.now(UTC) < certificate.not_valid_after_utc
 

@@ -201,7 +201,7 @@ def network_bytes() -> tuple[int, ...]:
         names, numbers = (line.split() for line in lines if line.startswith("IpExt:"))
         found = dict(zip(names, numbers, strict=True))
         return int(found["InOctets"]), int(found["OutOctets"])
-    except (OSError, ValueError, KeyError):  # not Linux, or a sandbox that omits these counters
+    except OSError, ValueError, KeyError:  # not Linux, or a sandbox that omits these counters
         return ()
 
 

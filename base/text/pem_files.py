@@ -226,7 +226,7 @@ def _first_corrupt(certificates: tuple[bytes, ...]) -> int:
         try:
             text = certificate.decode("ascii").replace("TRUSTED ", "")  # the ssl module skips those
             context.load_verify_locations(cadata=text)
-        except (ssl.SSLError, UnicodeDecodeError):
+        except ssl.SSLError, UnicodeDecodeError:
             return number
     return 0
 

@@ -17,7 +17,7 @@ from contextlib import ExitStack, closing
 from functools import partial
 from http.client import HTTPException
 from pathlib import Path
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 from urllib.request import HTTPSHandler, ProxyHandler, build_opener
 
 from ...server_stub.faults import Kind
@@ -35,8 +35,6 @@ from .scenario import Scenario, Via
 from .testbed import HEALTHY_SECONDS, PASSWORD, POLL_SECONDS, ROOT, Slow, Testbed, Worker
 from .validity import without_invalid
 from .worker_process import WorkerProcess
-
-T = TypeVar("T")
 
 METRICS_SECONDS: Final = 2.0
 MEMBER_NICENESS: Final = 15
@@ -122,7 +120,7 @@ class LiveTestbed(Testbed):
     def endpoint(self, member: str) -> str:
         return (self._proxies.get(member) or self.members[member]).endpoint
 
-    async def call(self, function: Callable[[], Slow[T]]) -> T:
+    async def call[T](self, function: Callable[[], Slow[T]]) -> T:
         return cast("T", await asyncio.wrap_future(self._threads.submit(function)))
 
     def start_worker(self, client: ClientSpec, job: Job) -> Worker:
@@ -153,7 +151,7 @@ class LiveTestbed(Testbed):
         try:
             with self._http.open(url, timeout=timeout_seconds) as response:
                 return bytes(response.read())
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return b""
 
     async def started_rpcs(self, member: str) -> tuple[int, int]:

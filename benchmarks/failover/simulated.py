@@ -9,7 +9,7 @@ import warnings
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 from ...base import environment
 from ...client.channel.plain_password import InsecurePasswordWarning
@@ -33,8 +33,6 @@ from .schema import MAX_SECONDS
 from .testbed import HEALTHY_SECONDS, Slow, Testbed
 from .worker import Control, describe_failure, work
 from .worker_process import WorkerFailed
-
-T = TypeVar("T")
 
 DEADLINE_SECONDS: Final = 2.0 * MAX_SECONDS
 
@@ -90,7 +88,7 @@ class SimulatedTestbed(Testbed):
             self._balancer: SimulatedLoadBalancer = create()
             self.load_balancer = self._balancer.endpoint
 
-    async def call(self, function: Callable[[], Slow[T]]) -> T:
+    async def call[T](self, function: Callable[[], Slow[T]]) -> T:
         return await cast("Awaitable[T]", function())
 
     def start_worker(self, client: ClientSpec, job: Job) -> SimulatedWorker:

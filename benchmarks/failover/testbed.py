@@ -107,7 +107,7 @@ class Testbed(ABC):
         return self.members[member].endpoint
 
     @abstractmethod
-    async def call(self, function: Callable[[], Slow[T]]) -> T:
+    async def call[T](self, function: Callable[[], Slow[T]]) -> T:
         """Call a slow method of a worker without blocking the event loop."""
 
     @abstractmethod

@@ -27,7 +27,7 @@ def resident_bytes(config: Config, endpoint: Endpoint) -> float | None:
         connection.sock.settimeout(_TIMEOUT_SECONDS)
         connection.request("GET", "/metrics")
         found = _RESIDENT.search(connection.getresponse().read())
-    except (OSError, ProxyRefused, http.client.HTTPException):
+    except OSError, ProxyRefused, http.client.HTTPException:
         return None
     finally:
         connection.close()

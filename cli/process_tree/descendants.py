@@ -64,7 +64,7 @@ class Process:
                 if _read_stat(self.pid) == self:
                     try:
                         signal.pidfd_send_signal(descriptor, number)
-                    except (AttributeError, OSError):  # before Linux 5.1, or in a sandbox
+                    except AttributeError, OSError:  # before Linux 5.1, or in a sandbox
                         if _read_stat(self.pid) == self:
                             os.kill(self.pid, number)
             finally:

@@ -64,7 +64,7 @@ class SupervisedTree(PolledTree):
             try:
                 ours.sendall(marshal.dumps((str(Path(__file__).parents[1]), *arguments)))
                 self.pid = int(self._reports.readline())
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 self.detach()
                 raise Failure(f"cannot run {command[0]}: its supervisor failed to start") from None
         if self.pid <= 0:

@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from google.protobuf.message import Message
 
 from ...protos.rpc import Rpc
 from ..session import Session
 
-Request = TypeVar("Request", bound=Message)
-Reply = TypeVar("Reply", bound=Message)
 
-
-def change(
+def change[Request: Message, Reply: Message](
     session: Session,
     rpc: Rpc[Request, Reply],
     request: Request,

@@ -7,7 +7,7 @@ import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 
@@ -24,8 +24,6 @@ from ..session import Session, with_session
 from .defrag import defragment_members
 from .each_member import Members
 
-Command = TypeVar("Command", bound=Callable[..., Any])
-
 WRITES_PER_SECOND_PER_PROCESS: Final = 2_000
 PERF_CLEANUP_TIMEOUT_SECONDS: Final = 30.0
 DATASCALE_CLEANUP_TIMEOUT_SECONDS: Final = 300.0
@@ -40,7 +38,9 @@ def check() -> None:
     """
 
 
-def _check_options(default_prefix: str) -> Callable[[Command], Command]:
+def _check_options[Command: Callable[..., Any]](
+    default_prefix: str,
+) -> Callable[[Command], Command]:
     """Return a decorator that adds the options that both checks fraction."""
     options = (
         click.argument("words", nargs=-1, metavar=""),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from ...client.config import Config
 from ...client.endpoints import Endpoint, is_connection_url
@@ -18,8 +18,6 @@ from ..exits import Failure, failure_reason
 from ..output import stderr
 from ..session import Session
 from ..trust import pin_server_certificates
-
-Result = TypeVar("Result")
 
 MAX_CONCURRENT_CALLS: Final = 32
 
@@ -44,7 +42,7 @@ class Members:
         self.last_error: EtcdError | None = None
         """The error of the last member whose call failed."""
 
-    def call_concurrently(
+    def call_concurrently[Result](
         self, call: Callable[[str], Result], action: str
     ) -> list[tuple[str, Result]]:
         """Call all members concurrently, and return each successful endpoint with its result.
@@ -59,14 +57,14 @@ class Members:
                 for result in self._collect(endpoint, future.result, action)
             ]
 
-    def call_sequentially(
+    def call_sequentially[Result](
         self, call: Callable[[str], Result], action: str
     ) -> Iterator[tuple[str, Result]]:
         """Call the members one at a time, for requests that block a member."""
         for endpoint in self.endpoints:
             yield from self._collect(endpoint, partial(call, endpoint), action)
 
-    def _collect(
+    def _collect[Result](
         self, endpoint: str, get_result: Callable[[], Result], action: str
     ) -> Iterator[tuple[str, Result]]:
         """Yield the member's result, or report its error and yield nothing."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 
@@ -17,9 +17,6 @@ from .arguments import consistency_flag, is_serializable
 from .ranges import range_of
 from .scans import read_range, stream_range
 
-Choice = TypeVar("Choice")
-Command = TypeVar("Command", bound=Callable[..., Any])
-
 _TARGETS: Final = {
     "CREATE": RangeRequest.CREATE,
     "KEY": RangeRequest.KEY,
@@ -30,7 +27,9 @@ _TARGETS: Final = {
 _ORDERS: Final = {"ASCEND": RangeRequest.ASCEND, "DESCEND": RangeRequest.DESCEND}
 
 
-def _revision_flag(name: str, text: str) -> Callable[[Command], Command]:
+def _revision_flag[Command: Callable[..., Any]](
+    name: str, text: str
+) -> Callable[[Command], Command]:
     return click.option(name, type=INT64, default=0, metavar="REVISION", help=text)
 
 
@@ -136,7 +135,7 @@ def range_request(
     return drop_default_order(request)
 
 
-def _choice(flag: str, word: str, choices: Mapping[str, Choice]) -> Choice | None:
+def _choice[Choice](flag: str, word: str, choices: Mapping[str, Choice]) -> Choice | None:
     if word and word.upper() not in choices:
         raise Failure(f"{flag} must be one of {', '.join(choices)}; got {word!r}", BAD_FEATURE)
     return choices.get(word.upper())

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 import click
 
@@ -14,8 +14,6 @@ from ..flags import Verb
 from ..session import Session, with_session
 from ..standard_input import input_lines
 from .txn_script import condition, operation
-
-T = TypeVar("T")
 
 _REQUESTS: Final = "requests (get, put, del)"
 
@@ -48,7 +46,7 @@ def txn(session: Session, words: tuple[str, ...], interactive: bool) -> None:
         raise BadArguments("txn accepts no arguments; pass the transaction on standard input")
     session.out.reject_table_format()
 
-    def section(title: str, parse: Callable[[str], T]) -> list[T]:
+    def section[T](title: str, parse: Callable[[str], T]) -> list[T]:
         if interactive:
             session.out.line(f"{title}:")
         return [parse(line) for line in iter(lambda: _next_line(title), "")]

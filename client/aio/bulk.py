@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterable, Callable, Iterable, Mapping
-from typing import Any, Final, TypeVar, overload
+from typing import Any, Final, overload
 
 from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
@@ -11,9 +11,6 @@ from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
 from . import lazy_kv
 from .drivers.core import AsyncCore
-
-Key = TypeVar("Key", bound=KeyLike)
-"""A mapping is invariant in its key type, so ``Mapping[KeyLike, ...]`` would reject most dicts."""
 
 DEFAULT_CONCURRENCY: Final = 8
 
@@ -97,7 +94,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         timeout: Duration | None = None,
     ) -> lazy_kv.PutManyResult: ...
     @overload
-    async def put_many(  # pyright: ignore[reportOverlappingOverload]
+    async def put_many[Key: KeyLike](  # pyright: ignore[reportOverlappingOverload]
         self,
         items: Mapping[Key, KeyLike],
         *,

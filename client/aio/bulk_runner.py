@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from ..operations.bulk import BulkOperation
 from ..runtime.async_waiting import call, check_callback, shielded
 from .drivers.batches import AsyncBatchSender
 from .drivers.core import AsyncCore
 
-Result = TypeVar("Result")
 
-
-async def run(
+async def run[Result](
     core: AsyncCore, bulk: BulkOperation[Result], progress: Callable[[int], object] | None
 ) -> Result:
     """Run a bulk operation to its end, and return its result."""

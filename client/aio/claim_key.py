@@ -54,7 +54,7 @@ class ClaimKey(ReservedKey):
                 if (own.value, own.lease) == (value, self.lease.id) or await self.set_value(value):
                     return replace(joined, own=self.current or own)
                 self.current = None  # the existing key was deleted in the meantime
-        except (NotSent, Refused):
+        except NotSent, Refused:
             self._may_exist = self.current is not None
             raise
 
@@ -80,7 +80,7 @@ class ClaimKey(ReservedKey):
         txn = self._queue.join(self.lease.id, value)
         try:
             response = await self._core.run_operation(commit_until_known, txn, None, unanswered)
-        except (NotSent, Refused):
+        except NotSent, Refused:
             self._unconfirmed = before
             raise
         if not unanswered:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from functools import partial
 from types import TracebackType
-from typing import Final, Self, TypeVar, cast
+from typing import Final, Self, cast
 
 from ...base import environment
 from ..arguments import Duration, Ttl, wait_seconds
@@ -37,8 +37,6 @@ from .recipe_core.watches import watch_after
 from .release import back_off
 from .term import AsyncTerm
 from .watch import AsyncWatch
-
-T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 5.0
@@ -113,7 +111,7 @@ class AsyncElection:
         campaign = partial(self._campaign_with_retries, to_bytes(value, "value"), to_ttl(ttl))
         return AsyncLeaderTask(self._core, self._full_name, campaign, work)
 
-    async def lead(
+    async def lead[T](
         self,
         work: Callable[[AsyncLeadership], Awaitable[T]],
         value: KeyLike = b"",
@@ -348,7 +346,7 @@ class AsyncLeaderWatch:
             return
         try:
             batch = await watch.next_batch(max(deadline - monotonic(), 0.0))
-        except (Compacted, HistoryLost):
+        except Compacted, HistoryLost:
             self._drop_watch()
         except WaitTimedOut:
             raise WaitTimedOut(
@@ -369,7 +367,7 @@ class AsyncLeaderWatch:
                 range_, self._prefix, prefix=True, revision=self.revision
             )
             is_valid = self._state.matches(found)
-        except (Compacted, FutureRevision):
+        except Compacted, FutureRevision:
             is_valid = False
         if not is_valid:
             self._drop_watch()

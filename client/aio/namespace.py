@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import Any, TypeVar, Unpack, overload
+from typing import Any, Unpack, overload
 
 from ..arguments import Duration, Ttl
 from ..endpoints import PathLike
@@ -13,11 +13,6 @@ from ..keys import KeyLike, LeaseLike, to_bytes
 from ..recipes.configuration.values import DEFAULT_ENV, Section
 from . import lazy
 from .kv import AsyncKV
-
-T = TypeVar("T")
-V = TypeVar("V")
-M = TypeVar("M")
-New = TypeVar("New", bound=KeyLike | None)
 
 
 class AsyncNamespace(AsyncKV):
@@ -42,7 +37,7 @@ class AsyncNamespace(AsyncKV):
             raise InvalidArgument("prefix: at least one character is needed")
         return AsyncNamespace(self._core.within(start))
 
-    async def transact(
+    async def transact[T](
         self,
         function: Callable[[lazy.AsyncTransaction], Awaitable[T]],
         *,
@@ -69,7 +64,7 @@ class AsyncNamespace(AsyncKV):
         """
         return await lazy.transact(self, function, isolation, retry, timeout)
 
-    async def update(
+    async def update[New: KeyLike | None](
         self,
         key: KeyLike,
         function: Callable[[bytes | None], New],
@@ -116,7 +111,7 @@ class AsyncNamespace(AsyncKV):
     @overload
     def mirror(self, prefix: KeyLike) -> lazy.AsyncMirror[bytes]: ...
     @overload
-    def mirror(self, prefix: KeyLike, values: lazy.As[V]) -> lazy.AsyncMirror[V]: ...
+    def mirror[V](self, prefix: KeyLike, values: lazy.As[V]) -> lazy.AsyncMirror[V]: ...
     def mirror(self, prefix: KeyLike, values: Any = bytes) -> lazy.AsyncMirror[Any]:
         """Create a watch cache: a mapping of the keys under a prefix that stays up to date.
 
@@ -217,7 +212,7 @@ class AsyncNamespace(AsyncKV):
         self, app: str, **options: Unpack[lazy.SettingsArguments]
     ) -> lazy.AsyncLiveSettings[Section]: ...
     @overload
-    def settings(
+    def settings[M](
         self, app: str, model: type[M], **options: Unpack[lazy.SettingsArguments]
     ) -> lazy.AsyncLiveSettings[M]: ...
     def settings(

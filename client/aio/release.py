@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed
@@ -19,8 +19,6 @@ from ..streams.release import RELEASE_SECONDS, RETRY_SECONDS, Backlog, retry_del
 
 MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""
-
-T = TypeVar("T")
 
 
 class Held(Protocol):
@@ -118,7 +116,7 @@ def unless_rejected() -> Iterator[None]:
             raise
 
 
-def _pop(waiting: deque[T]) -> T | None:
+def _pop[T](waiting: deque[T]) -> T | None:
     try:
         return waiting.popleft()
     except IndexError:

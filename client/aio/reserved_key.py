@@ -120,7 +120,7 @@ class ReservedKey:
         self._is_deleting = True
         try:
             self._core.backlog.add(self._delete_in_background)
-        except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
+        except ClientClosed, RuntimeError:  # the event loop is closed, or no thread can start
             self.free()
             self._is_deleting = False
 

@@ -221,7 +221,7 @@ class AsyncSweeper:
         try:
             with variables_of(check.lease._context):
                 return next(check.delays, None) if await check.run() else RETRY_SECONDS
-        except (ClientClosed, LeaseNotFound):
+        except ClientClosed, LeaseNotFound:
             return None
         except Exception as error:
             if retries_in_background(error):

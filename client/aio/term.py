@@ -17,7 +17,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import Self
 
 from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed, EtcdError
@@ -30,8 +30,6 @@ from .lock import AsyncLeadership
 from .recipe_core import AsyncRecipeCore
 from .recipe_core.leases import revoke_after_close
 from .release import CloseCall
-
-T = TypeVar("T")
 
 
 class AsyncTerm:
@@ -61,7 +59,7 @@ class AsyncTerm:
         """Run the rest of the term on its own thread or task, which nothing interrupts."""
         self._background = Background(work, OrderedSet())
 
-    async def run(self, work: Callable[[], Awaitable[T]]) -> T | None:
+    async def run[T](self, work: Callable[[], Awaitable[T]]) -> T | None:
         """Run the function. Return None if the loss of leadership prevents or cancels it."""
         try:
             self.is_working = True  # first, so that close() sees this or has set ``lost``
@@ -71,7 +69,7 @@ class AsyncTerm:
         finally:
             self.is_working = False
 
-    async def _run_here(self, work: Callable[[], Awaitable[T]]) -> T:
+    async def _run_here[T](self, work: Callable[[], Awaitable[T]]) -> T:
         self._runners.append(running())
         return await work()
 

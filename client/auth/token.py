@@ -96,7 +96,7 @@ def _expiry_of(text: str) -> float:
     """Return the ``exp`` claim of a JWT (RFC 7519), or ``math.inf`` for any other token."""
     try:
         return float(claims_of(text)["exp"])
-    except (ValueError, TypeError, KeyError, OverflowError):
+    except ValueError, TypeError, KeyError, OverflowError:
         return math.inf
 
 

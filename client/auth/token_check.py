@@ -30,7 +30,6 @@ from ..runtime.flow import (
     Send,
     Step,
     Stub,
-    T,
     with_metadata,
     wrap_steps,
 )
@@ -92,7 +91,7 @@ class TokenChecks:
         until = min(self.awaited.get(connection, -inf), deadline)
         return self._dispatcher.wait_for(lambda: connection not in self.awaited, until)
 
-    def guard(self, flow: Flow[T]) -> Flow[T]:
+    def guard[T](self, flow: Flow[T]) -> Flow[T]:
         """Run a check, and end each of its requests whose token turns out to hang."""
 
         def execute(step: Step) -> Flow[Any]:

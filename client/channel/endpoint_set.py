@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from typing import Generic, TypeVar
 
 from ...base import environment
 from ..config import Config
@@ -20,10 +19,8 @@ from ..runtime import events
 from .channel import Channel
 from .plain_password import warn_plaintext_credentials
 
-Setup = TypeVar("Setup")
 
-
-class EndpointSet(Generic[Setup]):
+class EndpointSet[Setup]:
     """The endpoints of one client, which can change at run time.
 
     New endpoints and their certificates are validated before any change takes effect.

@@ -95,7 +95,7 @@ def _parse(name: str, text: str, syntax: str, advice: str = "") -> Document:
         repr(document)  # fails for a hexadecimal integer that is too long for an error message
     except ImportError as error:
         raise ConfigError(name, f"YAML requires ruamel.yaml: {install('yaml')}") from error
-    except (TooDeep, RecursionError):
+    except TooDeep, RecursionError:
         raise ConfigError(name, f"cannot be read: {TooDeep()}") from None
     except Exception as error:  # ruamel.yaml raises many types for malformed input
         problem = f"is not {syntax}: {error}{paste_hint(text) or advice}"

@@ -62,7 +62,7 @@ def _accepts(policy: str | BalancingPolicy, options: Mapping[str, Any]) -> bool:
     try:
         # Balancers do no I/O, so building one only validates its options
         policy_of(policy).build(environment.new_random(), options)
-    except (ConfigError, TypeError):  # Config reports a policy of the wrong type
+    except ConfigError, TypeError:  # Config reports a policy of the wrong type
         return False
     return True
 

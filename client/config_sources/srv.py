@@ -131,7 +131,7 @@ class DnsResolver:
             resolver.nameservers, resolver.port = [self._nameserver[0]], self._nameserver[1]
         try:
             records = resolver.resolve(name, "SRV", lifetime=self._timeout_seconds, search=False)
-        except (dns.NXDOMAIN, dns.NoAnswer):
+        except dns.NXDOMAIN, dns.NoAnswer:
             return []
         return [
             SrvRecord(record.target.to_text(), record.port, record.priority, record.weight)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeAlias, cast
 from weakref import WeakSet, WeakValueDictionary
 
 from ...base import environment
@@ -34,13 +34,12 @@ if TYPE_CHECKING:  # imported on first use, because many applications open no st
     from ..streams.watch_machine import WatchMachine
     from .claim_checks import ClaimChecks
 
-AnyPump = TypeVar("AnyPump", bound="Pump[Any, Any]")
 
 _Pumps: TypeAlias = "WeakValueDictionary[Any, Any]"
 _WatchKey: TypeAlias = tuple[bool, str, Metadata]
 
 
-class ClientCore(Generic[AnyPump]):
+class ClientCore[AnyPump: "Pump[Any, Any]"]:
     """A client's caller, its shared streams, and the leases and locks that it holds.
 
     A user's leases share one pump. Watches share one stream for each combination of options that

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from sys import is_finalizing
-from typing import Any, Generic, Self, TypeVar, Unpack
+from typing import Any, Self, Unpack
 
 from ..interceptors.caller import Caller
 from ..interceptors.options import OptionArguments, updated
 from ..runtime import forks, shutdown
 from .core import ClientCore
 
-AnyCore = TypeVar("AnyCore", bound=ClientCore[Any])
 
-
-class ServiceBase(Generic[AnyCore]):
+class ServiceBase[AnyCore: ClientCore[Any]]:
     """An object that holds nothing open, so a forked child can rebind it to its own core."""
 
     def __init__(self, streams: AnyCore) -> None:  # the parameter's name was released
@@ -41,7 +39,7 @@ class ServiceBase(Generic[AnyCore]):
         return self._bound_core.run  # type: ignore[attr-defined]  # each runtime has its own
 
 
-class Configurable(ServiceBase[AnyCore]):
+class Configurable[AnyCore: ClientCore[Any]](ServiceBase[AnyCore]):
     """A client or a namespace, which can create views with other options."""
 
     def with_options(self, **options: Unpack[OptionArguments]) -> Self:

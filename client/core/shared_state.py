@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed
 
 if TYPE_CHECKING:
     from .claim_checks import ClaimChecks
-
-T = TypeVar("T")
 
 
 class SharedState:
@@ -36,7 +34,7 @@ class SharedState:
         self.closing: ClientClosed | None = None
         """The error that ends the streams. The channel stays open longer, for the releases."""
 
-    def singleton(self, kind: type[T], create: Callable[[], T]) -> T:
+    def singleton[T](self, kind: type[T], create: Callable[[], T]) -> T:
         """Return the client's object of a class, and create it on first use."""
         if kind not in self.singletons:
             self.singletons.setdefault(kind, create())  # two threads both use the first

@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from http.client import HTTPException
 from statistics import median
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import urlsplit
 
 from ...protos.etcdserverpb import TxnRequest
@@ -45,8 +45,6 @@ from .observations import (
     address_of,
 )
 from .text import Text
-
-T = TypeVar("T")
 
 SAMPLES: Final = 5
 MAX_HASHED_BYTES: Final = 256 << 20
@@ -201,7 +199,7 @@ class Examination:
         try:
             with Client(config=config) as etcd:
                 status = etcd.maintenance.status(endpoint.url)
-        except (PermissionDenied, Unauthenticated):
+        except PermissionDenied, Unauthenticated:
             return ""
         except CallError as error:
             facts = _diagnose(error, config, endpoint)
@@ -257,7 +255,7 @@ class Examination:
             pass
         return facts
 
-    def _try(self, request: Callable[[], T]) -> T | None:
+    def _try[T](self, request: Callable[[], T]) -> T | None:
         """Return a request's result, or None if it fails or is denied."""
         try:
             return request()

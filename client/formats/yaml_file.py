@@ -111,7 +111,7 @@ class _Constructor(SafeConstructor):
     def construct_object(self, node: Any, deep: bool = False) -> Any:
         try:
             return super().construct_object(node, deep)
-        except (ValueError, LookupError, AttributeError):
+        except ValueError, LookupError, AttributeError:
             if not (isinstance(node, ScalarNode) and _has_tag(node)):
                 raise
         # Raised outside the handler, because the original error shows the value
@@ -128,7 +128,7 @@ class _Constructor(SafeConstructor):
     def construct_yaml_timestamp(self, node: Any, values: Any = None) -> Any:
         try:
             return with_text(super().construct_yaml_timestamp(node), node.value)
-        except (ValueError, OverflowError):  # It only looks like a date, as 0000-00-00 does.
+        except ValueError, OverflowError:  # It only looks like a date, as 0000-00-00 does.
             return node.value
 
 

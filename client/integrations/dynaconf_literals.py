@@ -92,7 +92,7 @@ def _would_change(text: str) -> bool:
         return True
     try:
         return bool(parse_conf.parse_with_toml(text) != text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return True
 
 

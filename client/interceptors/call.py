@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Any, Final, Literal, Self, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, Self, TypeAlias
 
 from ...balancers.api import Consistency, PickInfo
 from ...protos.errors import Code
@@ -24,7 +24,6 @@ if TYPE_CHECKING:  # Config imports this module, and the channel imports Config
     from ..channel.subchannel import Subchannel
     from .attempts import CallState
 
-T = TypeVar("T")
 
 WaitCause: TypeAlias = Literal["connect", "login", "held", "backoff", "interceptor"]
 """The causes of a call's waits, other than the server."""
@@ -171,7 +170,7 @@ class Call:
         with self.waiting("interceptor"):
             yield Sleep(delay)
 
-    def run_blocking(self, function: Callable[[], T]) -> Flow[T]:
+    def run_blocking[T](self, function: Callable[[], T]) -> Flow[T]:
         """Call a function that may block: ``yield from call.run_blocking(read_secret)``.
 
         :class:`AsyncClient` calls it in a worker thread. The deadline does not interrupt it.

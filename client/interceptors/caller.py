@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from contextvars import Context, copy_context
 from copy import copy
 from random import Random
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from google.protobuf.message import Message
 
@@ -50,10 +50,6 @@ if TYPE_CHECKING:
     from .auth import AuthInterceptor
     from .telemetry import TelemetryInterceptor
     from .user import UserInterceptors
-
-Request = TypeVar("Request", bound=Message)
-Reply = TypeVar("Reply", bound=Message)
-Result = TypeVar("Result")
 
 
 class Caller:
@@ -218,7 +214,7 @@ class Caller:
     # Unary calls
 
     @overload
-    def invoke(
+    def invoke[Request: Message, Reply: Message](
         self,
         rpc: Rpc[Request, Reply],
         request: Request,
@@ -231,7 +227,7 @@ class Caller:
         ambiguous_failures: list[AttemptError] | None = None,
     ) -> Flow[Reply]: ...
     @overload
-    def invoke(
+    def invoke[Request: Message, Reply: Message, Result](
         self,
         rpc: Rpc[Request, Reply],
         request: Request,
@@ -244,7 +240,7 @@ class Caller:
         ambiguous_failures: list[AttemptError] | None = None,
     ) -> Flow[Result]: ...
     @enters_chain
-    def invoke(
+    def invoke[Request: Message, Reply: Message](
         self,
         rpc: Rpc[Request, Reply],
         request: Request,
@@ -292,7 +288,7 @@ class Caller:
         return response if then is None else then(response)
 
     @enters_chain
-    def at(
+    def at[Request: Message, Reply: Message](
         self,
         endpoint: str,
         rpc: Rpc[Request, Reply],

@@ -163,7 +163,7 @@ def _apply_guarded(sender: SubRequests, write: TxnRequest) -> Flow[TxnResponse]:
             reply: TxnResponse = yield from sender.send(
                 KV_TXN, guarded, retry=True, ambiguous_failures=ambiguous_failures
             )
-        except (Refused, NotSent):
+        except Refused, NotSent:
             sender.keys.give_back(slot)
             raise
         except NoSpace as full:

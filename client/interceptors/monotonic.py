@@ -167,7 +167,7 @@ class NewerData:
             return None
         try:
             response = yield from self._send(attempt)
-        except (NoOtherEndpoint, NotSent):
+        except NoOtherEndpoint, NotSent:
             return None
         if response is not None:
             call.subchannel, call.endpoint = attempt.subchannel, attempt.endpoint

@@ -7,7 +7,7 @@ only inside the namespace.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from google.protobuf.message import Message
 
@@ -37,7 +37,6 @@ from .api import Interceptor, Proceed
 from .call import Call
 from .marker_filter import MarkerFilter
 
-M = TypeVar("M", bound=Message)
 Ranged = RangeRequest | DeleteRangeRequest | WatchCreateRequest | Compare
 
 
@@ -61,7 +60,7 @@ class NamespaceInterceptor(Interceptor):
         self._strip_all(response.kvs)
         return response
 
-    def add_to(self, request: M) -> M:
+    def add_to[M: Message](self, request: M) -> M:
         """Return a copy of a request with the prefix added to its keys."""
         change = _REQUESTS.get(type(request))
         if change is None:
@@ -71,7 +70,7 @@ class NamespaceInterceptor(Interceptor):
         change(self, cast("Any", changed))
         return changed
 
-    def remove_from(self, response: M) -> M:
+    def remove_from[M: Message](self, response: M) -> M:
         """Strip the prefix from the keys of a response in place, and return the response."""
         if change := _RESPONSES.get(type(response)):
             change(self, cast("Any", response))

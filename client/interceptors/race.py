@@ -354,7 +354,7 @@ class Race:
         flow = self._revoke_surplus(winner.outcome, request)
         try:
             self._channel.dispatcher.spawn(with_variables(copy_context(), flow))
-        except (RuntimeError, MemoryError):  # no thread could be started
+        except RuntimeError, MemoryError:  # no thread could be started
             return False
         return True
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 from google.protobuf.message import Message
 
@@ -18,9 +17,6 @@ from .api import Proceed
 from .call import Call
 from .idempotency_keys import IdempotencyKeys, Slot
 from .tracker import raise_for_write
-
-Request = TypeVar("Request", bound=Message)
-Reply = TypeVar("Reply", bound=Message)
 
 
 class SubRequests:
@@ -64,7 +60,7 @@ class SubRequests:
     def is_out_of_time(self) -> bool:
         return self._call.time_left <= MIN_ATTEMPT_SECONDS
 
-    def send(
+    def send[Request: Message, Reply: Message](
         self,
         rpc: Rpc[Request, Reply],
         request: Request,

@@ -10,7 +10,7 @@ import marshal
 import zlib
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 from ...balancers.api import Consistency
 from ...protos.errors import TOO_MANY_OPS
@@ -42,8 +42,6 @@ from .bulk_input import BulkInput
 from .bulk_window import MIN_WINDOW_BYTES, Flight, LeasePace, Window
 from .lease import to_ttl, write_on_new_lease
 
-Result = TypeVar("Result")
-
 Operation: TypeAlias = Callable[[Caller], Flow[TxnResponse]]
 Outcome: TypeAlias = TxnResponse | Exception
 
@@ -59,7 +57,7 @@ MAX_RESTARTS: Final = 3
 """The number of times that a read starts over after a compaction."""
 
 
-class BulkOperation(Generic[Result]):
+class BulkOperation[Result]:
     """The scheduling that all bulk operations share.
 
     After the first failure, no batch is started, and the batches in flight run to completion.
@@ -353,7 +351,7 @@ def _read_later_batch(
         return (yield from _read_batch(caller, keys, revision, False, caller.left(deadline)))
 
 
-class _BulkWrite(BulkOperation[Result]):
+class _BulkWrite[Result](BulkOperation[Result]):
     """A write that keeps track of each item's outcome.
 
     A batch waits while another batch with one of its keys is in flight, and batches start in input

@@ -101,7 +101,7 @@ def _pair(pair: Any) -> Item:
         _reject_pair(pair)
     try:
         key, value = pair
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         _reject_pair(pair)
     return _key(key, to_bytes(value, "value"))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from operator import attrgetter
-from typing import Final, Literal, TypeAlias, TypeVar
+from typing import Final, Literal, TypeAlias
 
 from ...balancers.api import Consistency
 from ...protos.etcdserverpb import (
@@ -27,7 +27,6 @@ from . import lease as leases
 SortBy: TypeAlias = Literal["key", "version", "create_revision", "mod_revision", "value"]
 Order: TypeAlias = Literal["ascend", "descend"]
 
-Choice = TypeVar("Choice")
 
 _SORT_TARGETS: Final = {
     "key": RangeRequest.KEY,
@@ -279,7 +278,7 @@ def drop_default_order(request: RangeRequest) -> RangeRequest:
     return request
 
 
-def _choose(name: str, value: str, choices: Mapping[str, Choice]) -> Choice:
+def _choose[Choice](name: str, value: str, choices: Mapping[str, Choice]) -> Choice:
     if not isinstance(value, str) or value not in choices:
         raise InvalidArgument(
             f"{name} must be one of {', '.join(map(repr, choices))}; got {value!r}"

@@ -27,7 +27,7 @@ from ..errors import CallError, InvalidArgument, LeaseNotFound, Refused
 from ..interceptors.caller import Caller
 from ..keys import LeaseLike, to_lease_id
 from ..results import Header
-from ..runtime.flow import Flow, T
+from ..runtime.flow import Flow
 from .until_known import until_known
 
 MAX_TTL_SECONDS: Final = 9_000_000_000
@@ -121,7 +121,7 @@ def list_(caller: Caller, *, timeout: Duration | None = None) -> Flow[tuple[int,
     return tuple(lease.ID for lease in response.leases)
 
 
-def write_on_new_lease(
+def write_on_new_lease[T](
     caller: Caller,
     ttl: int,
     timeout: Duration | None,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from google.protobuf.message import Message
 
@@ -25,8 +25,6 @@ from ..interceptors.caller import Caller
 from ..results import Header
 from ..runtime.flow import Flow
 from .members import MemberLike, id_of
-
-Response = TypeVar("Response", bound=Message)
 
 MAX_LEADER_TRIES: Final = 40
 """Behind a proxy or a load balancer, only chance leads to the leader. A random choice among five
@@ -296,7 +294,7 @@ def _alarms_of(response: pb.AlarmResponse) -> tuple[Alarm, ...]:
     return tuple(Alarm(alarm.memberID, AlarmType(alarm.alarm)) for alarm in response.alarms)
 
 
-def _send_to(
+def _send_to[Response: Message](
     caller: Caller,
     endpoint: str | None,
     rpc: Rpc[Any, Response],

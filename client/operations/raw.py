@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from ...protos.rpc import Reply, Request, Rpc
+from google.protobuf.message import Message
+
+from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_DELETE_RANGE, KV_PUT, KV_TXN
 from ..arguments import Duration
 from ..error_handler.request_kinds import consistency_of, idempotency_of
@@ -16,7 +18,7 @@ _HAVE_RETRY_MODES: Final = frozenset({KV_PUT, KV_DELETE_RANGE, KV_TXN})
 _WITHOUT_NAMESPACES: Final = ("/v3lockpb.", "/v3electionpb.")
 
 
-def call(
+def call[Request: Message, Reply: Message](
     caller: Caller,
     rpc: Rpc[Request, Reply],
     request: Request,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, TypeVar
 
 from ...base import environment
 from ..error_handler.backoff import BackoffSequence
@@ -11,7 +11,9 @@ from ..error_handler.classification import AttemptError, advice, error_class
 from ..error_handler.retry_modes import is_temporary
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import CallError, LeaseNotFound, NotSent, Refused
-from ..runtime.flow import Flow, Sleep, T
+from ..runtime.flow import Flow, Sleep
+
+T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.05
 MAX_BACKOFF_SECONDS: Final = 1.0
@@ -20,7 +22,7 @@ TimedCall: TypeAlias = Callable[[float, list[AttemptError]], Flow[T]]
 """Makes a call with a timeout in seconds. The list collects attempts that may have been applied."""
 
 
-def until_known(
+def until_known[T](
     attempt: TimedCall[T], seconds: float, unanswered: list[AttemptError] | None = None
 ) -> Flow[T]:
     """Retry an idempotent call until its outcome is known or ``seconds`` have passed.

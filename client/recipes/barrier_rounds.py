@@ -56,7 +56,7 @@ class Round:
         try:
             names = (name for name in load_json(kv.value) if isinstance(name, str))
             return cls(frozenset(map(bytes_of, names)), kv.mod_revision)
-        except (ValueError, TypeError):  # The next round replaces a malformed list.
+        except ValueError, TypeError:  # The next round replaces a malformed list.
             return cls(mod_revision=kv.mod_revision)
 
     @property

@@ -103,7 +103,7 @@ class Note:
             dedup_key = str.encode(found["dedup_key"], errors="surrogateescape")
             due = seconds("due", found["due"], or_zero=True)
             return cls(attempts, failed_after, error, dedup_key, due)
-        except (ValueError, TypeError, KeyError):
+        except ValueError, TypeError, KeyError:
             return cls()
 
 

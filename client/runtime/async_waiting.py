@@ -9,16 +9,12 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from functools import wraps
 from inspect import isawaitable
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, cast
 
 from .. import arguments
 from .async_loop import get_running_loop
 from .callbacks import report
 from .flow import GRACE_SECONDS
-
-P = ParamSpec("P")
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Any])
 
 
 async def sleep(seconds: float) -> None:
@@ -87,7 +83,7 @@ class Event:
         return self._is_set or await self._changed.wait(seconds)
 
 
-def cleanup(work: F) -> F:
+def cleanup[F: Callable[..., Any]](work: F) -> F:
     """Let a coroutine function finish its cleanup inside a canceled anyio cancel scope.
 
     asyncio cancels a task once. anyio, which Starlette and FastAPI use, cancels it again at every
@@ -124,7 +120,7 @@ def _current_task() -> asyncio.Task[Any] | None:
         return None
 
 
-async def run_until(
+async def run_until[T](
     ended: Callable[[], Awaitable[object]], work: Callable[[], Awaitable[T]]
 ) -> T | None:
     """Run ``work`` and return its result. If ``ended`` returns first, cancel it and return None.
@@ -154,7 +150,9 @@ async def _cancel_and_wait(*tasks: asyncio.Future[Any]) -> None:
         raise canceled
 
 
-async def run_to_completion(work: Callable[[], Awaitable[T]], *, also_on_signal: bool = False) -> T:
+async def run_to_completion[T](
+    work: Callable[[], Awaitable[T]], *, also_on_signal: bool = False
+) -> T:
     """Run a write. If this task is canceled, give the write a grace period to finish first.
 
     Canceling a request does not undo it, and the request that cleans up can overtake it. A second
@@ -178,18 +176,18 @@ async def _wait_or_cancel(task: asyncio.Future[Any], seconds: float) -> None:
         await _cancel_and_wait(task)
 
 
-def check_callback(field: str, function: T) -> T:
+def check_callback[T](field: str, function: T) -> T:
     """Validate an application function for :func:`call`. Raises InvalidArgument."""
     return arguments.callback(field, function, can_await=True)
 
 
-async def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
+async def call[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
     """Call an application function, and await the result if it is awaitable."""
     result = function(*args, **kwargs)
     return await result if isawaitable(result) else result
 
 
-async def result_of(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
+async def result_of[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
     """Call an application function. Return its result, or the exception that it raised."""
     try:
         return await call(function, *args, **kwargs)
@@ -202,18 +200,18 @@ async def result_of(function: Callable[P, object], *args: P.args, **kwargs: P.kw
         return error
 
 
-async def call_back(function: Callable[[T], object], argument: T) -> None:
+async def call_back[T](function: Callable[[T], object], argument: T) -> None:
     """Call an application function. Exceptions go to the loop's exception handler."""
     if isinstance(result := await result_of(function, argument), BaseException):
         report(result)
 
 
-async def run_blocking(function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+async def run_blocking[**P, T](function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
     """Run a blocking function, such as a file write, on another thread."""
     return await asyncio.to_thread(function, *args, **kwargs)
 
 
-def shielded(work: F) -> F:
+def shielded[F: Callable[..., Any]](work: F) -> F:
     """Mark a function that signal handlers must not interrupt in the blocking client.
 
     This is a no-op for asyncio, because a task can be canceled only at an ``await``.
@@ -224,7 +222,7 @@ def shielded(work: F) -> F:
 closes = postponable = shielded
 
 
-def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[F], F]:
+def undone_by[F: Callable[..., Any]](undo: Callable[[Any, Any], object]) -> Callable[[F], F]:
     """Mark a method whose result is rolled back if a signal keeps it from reaching the caller.
 
     Like :func:`shielded`, this is a no-op for asyncio.

@@ -10,16 +10,14 @@ import sys
 import threading
 from collections import deque
 from collections.abc import Callable
-from typing import Any, ParamSpec
+from typing import Any
 
 from ...base import environment
 from . import reentrancy
 
-P = ParamSpec("P")
-
 
 @reentrancy.reentrancy_safe
-def call_back(callback: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> None:
+def call_back[**P](callback: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> None:
     """Invoke a callback, and pass any exception to :func:`report`."""
     try:
         callback(*args, **kwargs)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from contextvars import Context
 
-from .flow import Flow, T
+from .flow import Flow
 
 
 @contextmanager
@@ -21,7 +21,7 @@ def variables_of(context: Context) -> Iterator[None]:
                 token.var.reset(token)
 
 
-def with_variables(context: Context, flow: Flow[T]) -> Flow[T]:
+def with_variables[T](context: Context, flow: Flow[T]) -> Flow[T]:
     """Run a flow with a context's variables."""
     with variables_of(context):
         return (yield from flow)

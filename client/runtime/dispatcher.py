@@ -11,21 +11,19 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from functools import partial
 from math import inf
-from typing import Any, Final, Protocol, TypeVarTuple
+from typing import Any, Final, Protocol
 from weakref import WeakMethod
 
 from ...base import environment
 from ...protos.errors import Code
 from ..errors import ClientClosed
-from .flow import CLOSED_UNDER_STREAM, AttemptFailed, AwaitChange, Flow, Step, T
+from .flow import CLOSED_UNDER_STREAM, AttemptFailed, AwaitChange, Flow, Step
 from .in_flight import InFlight
 from .log_queue import Reports
 
 MIN_WAIT_SECONDS: Final = 0.001
 POLL_SECONDS: Final = 1.0
 """The polling interval of a waiting call when no timer could be set."""
-
-_Args = TypeVarTuple("_Args")
 
 
 class _NoTimer(Exception):
@@ -38,7 +36,7 @@ class Background(Protocol):
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None:
         """Call ``wake`` when the clock reaches ``moment``, replacing any earlier timer."""
 
-    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
+    def spawn[T](self, flow: Flow[T], then: Callable[[T], None]) -> None:
         """Run a flow in the background, and call ``then`` with its result."""
 
 
@@ -96,12 +94,12 @@ class Dispatcher:
 
     # Work
 
-    def defer(self, function: Callable[[*_Args], object], *args: *_Args) -> None:
+    def defer[*Args](self, function: Callable[[*Args], object], *args: *Args) -> None:
         """Queue work for :meth:`run`. The lock is held."""
         if self.closed_by is None:
             self._queue.append(partial(function, *args))
 
-    def log(self, event: Callable[[*_Args], None], *args: *_Args) -> None:
+    def log[*Args](self, event: Callable[[*Args], None], *args: *Args) -> None:
         """Queue a log event for :meth:`announce`."""
         self.logs.add([partial(event, *args)])
 
@@ -156,7 +154,7 @@ class Dispatcher:
         self._on_timer(moment)
         self.run()
 
-    def spawn(
+    def spawn[T](
         self,
         flow: Flow[T],
         then: Callable[[T], None] = lambda _: None,

@@ -29,8 +29,6 @@ from .in_flight import InFlight
 from .shared_work import Latch
 
 T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
-Function = TypeVar("Function", bound=Callable[..., Any])
 
 DEADLINE_TEXT: Final = "Deadline Exceeded"
 """gRPC's message for a call whose deadline has passed."""
@@ -146,14 +144,14 @@ Flow: TypeAlias = Generator[Step, Any, T]
 """An operation in progress that returns a ``T``. Use ``yield from`` to wait for it."""
 
 
-class Series(Protocol[T_co]):
+class Series[T](Protocol):
     """A sequence of operations, such as the pages of a range."""
 
     has_next: bool
 
     @property
     def needs_closing(self) -> bool: ...
-    def next(self) -> Flow[T_co]: ...
+    def next(self) -> Flow[T]: ...
     def close(self) -> None: ...
 
 
@@ -207,7 +205,7 @@ CallFailed: TypeAlias = AttemptFailed
 """The former name, which the cause of a pickled error still has."""
 
 
-def wrap_steps(flow: Flow[T], execute: Callable[[Step], Flow[Any]]) -> Flow[T]:
+def wrap_steps[T](flow: Flow[T], execute: Callable[[Step], Flow[Any]]) -> Flow[T]:
     """Run a flow, with ``execute`` in place of each step. The flow gets its result or error."""
     try:
         step = next(flow)
@@ -223,7 +221,7 @@ def wrap_steps(flow: Flow[T], execute: Callable[[Step], Flow[Any]]) -> Flow[T]:
         return result
 
 
-def with_metadata(flow: Flow[T], metadata: Metadata) -> Flow[T]:
+def with_metadata[T](flow: Flow[T], metadata: Metadata) -> Flow[T]:
     """Add metadata to the requests of a flow that bypasses the interceptor chain."""
 
     def execute(step: Step) -> Flow[Any]:
@@ -234,7 +232,7 @@ def with_metadata(flow: Flow[T], metadata: Metadata) -> Flow[T]:
     return wrap_steps(flow, execute)
 
 
-def noting_endpoints(flow: Flow[T], rpc: Rpc[Any, Any], urls: list[str]) -> Flow[T]:
+def noting_endpoints[T](flow: Flow[T], rpc: Rpc[Any, Any], urls: list[str]) -> Flow[T]:
     """Append the endpoint of each attempt that a flow makes for an RPC to ``urls``."""
 
     def execute(step: Step) -> Flow[Any]:
@@ -245,7 +243,7 @@ def noting_endpoints(flow: Flow[T], rpc: Rpc[Any, Any], urls: list[str]) -> Flow
     return wrap_steps(flow, execute)
 
 
-def enters_chain(function: Function) -> Function:
+def enters_chain[Function: Callable[..., Any]](function: Function) -> Function:
     """Mark a flow that passes a finished request to the interceptors or the balancer."""
     _chain_entries.add(function.__code__)
     return function

@@ -13,13 +13,10 @@ import threading
 from collections.abc import Callable
 from functools import partial
 from os import getpid
-from typing import Final, TypeVar
+from typing import Final
 from weakref import WeakSet
 
 from ..platforms import page_wiped_on_fork
-
-T = TypeVar("T")
-Hook = TypeVar("Hook", bound=Callable[[], None])
 
 
 class _Process:
@@ -35,20 +32,20 @@ _locks: Final[dict[int, threading.RLock]] = {}
 """One lock per PID, because the parent's lock may be held by a thread that no longer exists."""
 
 
-def in_child(hook: Hook) -> Hook:
+def in_child[Hook: Callable[[], None]](hook: Hook) -> Hook:
     """Register a hook to run once in each forked child. Hooks run in registration order."""
     _hooks.append(hook)
     return hook
 
 
-def reset_in_child(reset: Callable[[T], None]) -> WeakSet[T]:
+def reset_in_child[T](reset: Callable[[T], None]) -> WeakSet[T]:
     """Return a set of objects. Each forked child calls ``reset`` for every one of them."""
     objects: WeakSet[T] = WeakSet()
     in_child(partial(_for_each, objects, reset))
     return objects
 
 
-def finish_at_exit(finish: Callable[[T], None]) -> WeakSet[T]:
+def finish_at_exit[T](finish: Callable[[T], None]) -> WeakSet[T]:
     """Return a set of objects. At exit, ``finish`` is called for every one of them.
 
     The fork hooks run first, in case the process is a child that has made no call yet.
@@ -63,7 +60,7 @@ def finish_at_exit(finish: Callable[[T], None]) -> WeakSet[T]:
     return objects
 
 
-def _for_each(objects: WeakSet[T], function: Callable[[T], None]) -> None:
+def _for_each[T](objects: WeakSet[T], function: Callable[[T], None]) -> None:
     for each in list(objects):
         function(each)
 

@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from ..platforms import is_gil_enabled
 from .clock import real_monotonic
-from .flow import AwaitChange, AwaitLatch, CallBlocking, Receive, Send, Sleep, Step, T
+from .flow import AwaitChange, AwaitLatch, CallBlocking, Receive, Send, Sleep, Step
 from .interrupts import Handover
 from .jobs import Job
 from .shared_work import Latch
@@ -37,7 +37,7 @@ class Resume(NamedTuple):
 Execute: TypeAlias = Callable[[Step | Resume], Any]
 
 
-def run_with_handover(
+def run_with_handover[T](
     drive: Callable[[Execute, Resume | None], T],
     execute: Execute,
     shield: SignalShield,
@@ -120,7 +120,7 @@ def _execute_until_signal(execute: Execute, shield: SignalShield, step: Step | R
         shield.can_hand_over = outer
 
 
-def run_on_worker(
+def run_on_worker[T](
     workers: Workers, work: Callable[[], T], undo: Callable[[], object] | None = None
 ) -> T:
     """Run work on another thread if there is one, while this thread runs the signal handlers.

@@ -31,7 +31,7 @@ from collections.abc import Callable, Generator
 from functools import partial, update_wrapper
 from inspect import GEN_SUSPENDED, getgeneratorstate
 from types import FrameType
-from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
+from typing import Any, Final, NoReturn, Self
 
 from ...base import environment
 from ...base.environment import Environment
@@ -43,9 +43,6 @@ from .jobs import Interrupted, here
 from .shared_work import release_waiting_calls
 from .signal_shield import Handler, SignalShield
 from .threads import ClientThread, allows_daemon_threads
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 __plumbing__ = True  # left out of the stacks in a simulation's failure report
 
@@ -87,7 +84,7 @@ class _State:
 _state: Final = _State()
 
 
-def shielded(work: Callable[P, T]) -> Callable[P, T]:
+def shielded[**P, T](work: Callable[P, T]) -> Callable[P, T]:
     """Make a function interruptible only while it is blocked in :func:`wait`."""
 
     def method(*args: P.args, **kwargs: P.kwargs) -> T:
@@ -96,7 +93,7 @@ def shielded(work: Callable[P, T]) -> Callable[P, T]:
     return update_wrapper(method, work)
 
 
-def postponable(work: Callable[P, None]) -> Callable[P, None]:
+def postponable[**P](work: Callable[P, None]) -> Callable[P, None]:
     """Shield a function whose completion the caller need not wait for, such as ``close``.
 
     A re-entrant call (reentrancy.py) runs the function on another thread instead of raising.
@@ -108,7 +105,9 @@ def postponable(work: Callable[P, None]) -> Callable[P, None]:
     return update_wrapper(method, work)
 
 
-def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[Callable[P, T]], Callable[P, T]]:
+def undone_by[**P, T](
+    undo: Callable[[Any, Any], object],
+) -> Callable[[Callable[P, T]], Callable[P, T]]:
     """Shield a method, and roll back a result that never reached the caller.
 
     A signal handler can raise after the work is done but before the caller has the result. In that
@@ -148,7 +147,7 @@ def _do_later(work: Callable[[], None]) -> Any:
         ClientThread(partial(run_shielded, work, None), "closing").start()
 
 
-def run_shielded(
+def run_shielded[T](
     work: Callable[[], T],
     undo: Callable[[Any], object] | None,
     if_busy: Callable[[Callable[[], T]], T] = _reject,
@@ -195,7 +194,7 @@ def run_shielded(
     return results[0]
 
 
-class ShieldedGenerator(Generic[T]):
+class ShieldedGenerator[T]:
     """A generator with shielded steps. It closes if an item fails to reach the caller."""
 
     def __init__(self, steps: Generator[T], owner: Environment) -> None:
@@ -221,7 +220,7 @@ def _close_generator(steps: Generator[object], owner: Environment) -> None:
         steps.close()  # runs no code
 
 
-def wait(
+def wait[**P, T](
     end: Callable[[], object] | None,
     function: Callable[P, T],
     *args: P.args,
@@ -240,7 +239,7 @@ def wait(
     return function(*args, **kwargs)
 
 
-def resumable_wait(end: Callable[[], object], function: Callable[..., T], *args: Any) -> T:
+def resumable_wait[T](end: Callable[[], object], function: Callable[..., T], *args: Any) -> T:
     """Block like :func:`wait`, in a role that other threads depend on.
 
     Raises:
@@ -254,7 +253,7 @@ def resumable_wait(end: Callable[[], object], function: Callable[..., T], *args:
     return function(*args)
 
 
-def call_blocking(function: Callable[..., T], *args: Any) -> T:
+def call_blocking[T](function: Callable[..., T], *args: Any) -> T:
     """Call a resolver or an application's function, which handlers may interrupt anywhere."""
     return wait(None, function, *args)
 

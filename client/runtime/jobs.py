@@ -8,13 +8,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, Final
 
 from ...base import environment
 from . import reentrancy
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class Interrupted(BaseException):
@@ -58,7 +55,7 @@ class Job:
         finally:
             here.job = None
 
-    def wait(
+    def wait[**P, T](
         self,
         end: Callable[[], object] | None,
         function: Callable[P, T],

@@ -25,7 +25,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from sys import _getframe, is_finalizing
 from types import CodeType, FrameType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from ... import balancers, client, http2, protos
@@ -34,9 +34,6 @@ from ..errors import InvalidArgument
 from . import forks
 from .daemon import Daemon
 from .log_queue import Report, Reports
-
-T = TypeVar("T")
-Code = TypeVar("Code", bound=Callable[..., Any])
 
 __plumbing__ = True  # left out of the stacks in a simulation's failure report
 
@@ -83,20 +80,20 @@ class _ThreadState(threading.local):
 here: Final = _ThreadState()
 
 
-def entry(function: Code) -> Code:
+def entry[Code: Callable[..., Any]](function: Code) -> Code:
     """Mark a function as an entry point. A thread that runs it is inside the client."""
     _entries.add(function.__code__)
     return function
 
 
-def reentrancy_safe(function: Code) -> Code:
+def reentrancy_safe[Code: Callable[..., Any]](function: Code) -> Code:
     """Mark a function that deliberately calls application code while it holds no lock."""
     _reentrancy_safe.add(function.__code__)
     return function
 
 
 @entry
-def work(function: Callable[[], T]) -> T:
+def work[T](function: Callable[[], T]) -> T:
     """Run ``function`` with the current thread marked as inside the client."""
     me = get_ident()
     if me in threads:
@@ -162,7 +159,7 @@ def is_reentrant(thread: int, levels: int) -> bool:
     return is_finalizing() and here.depth < SHUTDOWN_DEPTH
 
 
-def call_reentrantly(call: Callable[[int], T]) -> T:
+def call_reentrantly[T](call: Callable[[int], T]) -> T:
     """Make a re-entrant call. ``call`` receives the depth that selects its connection set."""
     me = get_ident()
     outer, outer_reports = threads.pop(me, None), postponed.pop(me, None)

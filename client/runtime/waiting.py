@@ -17,7 +17,7 @@ from contextlib import suppress
 from functools import update_wrapper
 from inspect import iscoroutine
 from types import TracebackType
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from ...base import environment
 from .. import arguments
@@ -32,9 +32,6 @@ from .interrupts import undone_by as undone_by
 from .jobs import Job, locked
 from .shared_work import Latch
 from .threads import ClientThread
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 def sleep(seconds: float) -> None:
@@ -142,12 +139,12 @@ class Event:
             return self._is_set or self._changed.wait(seconds)
 
 
-def run_until(ended: Callable[[], object], work: Callable[[], T]) -> T | None:
+def run_until[T](ended: Callable[[], object], work: Callable[[], T]) -> T | None:
     """Run ``work``. Threads cannot be canceled, so the work itself must check when to stop."""
     return work()
 
 
-def run_to_completion(work: Callable[[], T], *, also_on_signal: bool = False) -> T:
+def run_to_completion[T](work: Callable[[], T], *, also_on_signal: bool = False) -> T:
     """Run a write. See async_waiting.py.
 
     By default an interrupt aborts the write. With ``also_on_signal`` the write runs on another
@@ -176,18 +173,18 @@ def run_to_completion(work: Callable[[], T], *, also_on_signal: bool = False) ->
     return result
 
 
-def cleanup(work: Callable[P, T]) -> Callable[P, T]:
+def cleanup[**P, T](work: Callable[P, T]) -> Callable[P, T]:
     """Mark a function that anyio cancel scopes must not interrupt. This is a no-op for threads."""
     return work
 
 
-def check_callback(field: str, function: T) -> T:
+def check_callback[T](field: str, function: T) -> T:
     """Validate an application function for :func:`call`. Raises InvalidArgument."""
     return arguments.callback(field, function, can_await=False)
 
 
 @reentrancy.reentrancy_safe
-def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
+def call[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
     """Call an application function. Raise InvalidArgument if it returns a coroutine."""
     result = function(*args, **kwargs)
     if iscoroutine(result):
@@ -196,7 +193,7 @@ def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> An
     return result
 
 
-def result_of(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
+def result_of[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
     """Call an application function. Return its result, or the exception that it raised."""
     try:
         return call(function, *args, **kwargs)
@@ -204,17 +201,17 @@ def result_of(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) 
         return error
 
 
-def call_back(function: Callable[[T], object], argument: T) -> None:
+def call_back[T](function: Callable[[T], object], argument: T) -> None:
     """Call an application function. Exceptions go to ``threading.excepthook``."""
     callbacks.call_back(call, function, argument)
 
 
-def run_blocking(function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+def run_blocking[**P, T](function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
     """Call a blocking function directly."""
     return function(*args, **kwargs)
 
 
-def closes(work: Callable[P, None]) -> Callable[P, None]:
+def closes[**P](work: Callable[P, None]) -> Callable[P, None]:
     """Shield a client's ``close`` method.
 
     At interpreter shutdown the other threads have already stopped, so closing only revokes leases.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias
 
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_GRANT, LEASE_LEASE_KEEP_ALIVE, LEASE_LEASE_TIME_TO_LIVE
@@ -25,7 +25,6 @@ from .renewal import LossReason, Renewal
 from ..operations.lease import LeaseRevocation as LeaseRevocation  # isort: skip
 from ..operations.lease import LeaseTimeToLive as LeaseTimeToLive  # isort: skip
 
-_Result = TypeVar("_Result", LeaseGrant, LeaseTimeToLive)
 
 Opening: TypeAlias = Callable[[], Flow[tuple[LeaseGrant, Renewal]]]
 """A factory for the flow that opens a lease. It can be called again after a failure."""
@@ -82,7 +81,9 @@ def keep_alive(caller: Caller, lease: LeaseLike, *, timeout: Duration | None = N
     return opening
 
 
-def _with_send_time(flow: Flow[_Result], rpc: Rpc[Any, Any]) -> Flow[tuple[_Result, float]]:
+def _with_send_time[Result: (LeaseGrant, LeaseTimeToLive)](
+    flow: Flow[Result], rpc: Rpc[Any, Any]
+) -> Flow[tuple[Result, float]]:
     """Run a call about a lease, and also return the send time of the attempt that succeeded.
 
     If the deadline counted from the start of the call, a lease that is granted after an outage

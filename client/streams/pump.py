@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, Generic, Literal, TypeAlias, TypeVar
+from typing import Any, Literal, TypeAlias
 
 from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
@@ -29,8 +29,6 @@ from .stream import (
     OnExtraStream,
     OpenStream,
     PromoteStream,
-    Q,
-    R,
     RangeSummary,
     ReadMemberId,
     ReadRevision,
@@ -44,11 +42,10 @@ from .stream import (
     SummarizeRange,
 )
 
-X = TypeVar("X")
 Part: TypeAlias = Literal["interceptor", "balancer"]
 
 
-class Pump(Generic[Q, R]):
+class Pump[Q, R]:
     """Passes events to a machine and executes its actions. Subclasses serialize the events."""
 
     def __init__(
@@ -78,7 +75,7 @@ class Pump(Generic[Q, R]):
         """Call a machine method with the time, execute its actions, and notify subscribers."""
         raise NotImplementedError
 
-    def ask(self, question: Callable[[float], tuple[X, Actions[Q]]]) -> X:
+    def ask[X](self, question: Callable[[float], tuple[X, Actions[Q]]]) -> X:
         """Call a machine method that returns a result and notifies no subscriber.
 
         The caller must hold the pump's :meth:`condition`.
@@ -159,7 +156,7 @@ class Pump(Generic[Q, R]):
                     )
         return callbacks
 
-    def _spawn(
+    def _spawn[X](
         self, flow: Flow[X], event: Callable[[X, float], Actions[Q]], failure: X
     ) -> list[Callable[[], None]]:
         """Run a flow in the background, and pass its result to the machine.
@@ -172,7 +169,7 @@ class Pump(Generic[Q, R]):
 
         try:
             self._runtime.spawn(flow, report)
-        except (RuntimeError, MemoryError):
+        except RuntimeError, MemoryError:
             return [partial(report, failure)]
         return []
 
@@ -239,7 +236,7 @@ class Pump(Generic[Q, R]):
             self.machine.diagnose = partial(diagnose_stream, subchannel, self._rpc)
         return subchannel
 
-    def _guarded(self, part: Part, flow: Flow[X]) -> Flow[X]:
+    def _guarded[X](self, part: Part, flow: Flow[X]) -> Flow[X]:
         """Run a flow, and turn a bug in the application's code into a failure to open."""
         try:
             return (yield from flow)

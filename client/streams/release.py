@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from contextvars import Context, copy_context
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from ..arguments import Duration, seconds
 from ..errors import Unauthenticated
@@ -23,8 +23,6 @@ RELEASE_SECONDS: Final = 2.0
 
 RETRY_SECONDS: Final = 0.2
 """The delay before retrying a release that failed with a transient error."""
-
-Task = TypeVar("Task")
 
 
 def retry_delay(error: Exception) -> float:
@@ -41,7 +39,7 @@ def closing_seconds(timeout: Duration | None) -> float:
     return RELEASE_SECONDS if allowed_seconds is None else allowed_seconds
 
 
-class Backlog(Generic[Task]):
+class Backlog[Task]:
     """A queue of pending releases. One worker drains it, so an outage costs only one thread."""
 
     def __init__(self, begin: Callable[[], None], max_seconds: float) -> None:

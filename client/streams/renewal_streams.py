@@ -18,10 +18,7 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass, field
 from math import ceil, inf
-from typing import Final, Generic, NamedTuple, TypeVar
-
-T = TypeVar("T")
-"""The machine's state of one renewal."""
+from typing import Final, NamedTuple
 
 MIN_WINDOW: Final = 4
 WINDOW_SECONDS: Final = 0.2
@@ -41,7 +38,7 @@ HEADROOM: Final = 1.25
 """The number of streams that a review keeps for each one that was busy on average."""
 
 
-class Request(NamedTuple, Generic[T]):
+class Request[T](NamedTuple):
     """A keep-alive request that has no response yet."""
 
     lease_id: int
@@ -51,7 +48,7 @@ class Request(NamedTuple, Generic[T]):
 
 
 @dataclass(eq=False, slots=True)
-class RenewalStream(Generic[T]):
+class RenewalStream[T]:
     """The state of one keep-alive stream."""
 
     number: int

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from copy import copy
-from typing import Final, Generic, NamedTuple
+from typing import Final, NamedTuple
 
 from ...protos import mvccpb
 from ...protos.errors import Code
@@ -25,7 +25,7 @@ from ..keys import KeyLike
 from ..operations.key_windows import CHEAP_COUNT, KeyWindows, keys_missing
 from ..operations.kv import range_request
 from ..results import RangeResult, to_key_values
-from ..runtime.flow import AttemptFailed, Flow, T
+from ..runtime.flow import AttemptFailed, Flow
 from ..server_profile import Profile, profile_of
 from .range_stream import RangeStream
 
@@ -53,7 +53,7 @@ class Page(NamedTuple):
         return RangeResult(revision, self.header, kvs, self.remaining, self.more)
 
 
-class Scan(Generic[T]):
+class Scan[T]:
     """A :class:`.Series` of pages.
 
     Args:

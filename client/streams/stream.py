@@ -38,7 +38,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from math import inf
 from random import Random
-from typing import Any, Final, Generic, NamedTuple, TypeAlias, TypeVar
+from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from ...protos.errors import Code
 from ...protos.etcdserverpb import ResponseHeader
@@ -49,7 +49,6 @@ from ..server_profile import Profile
 from .throttle import Throttle
 
 Q = TypeVar("Q")
-R = TypeVar("R")
 
 STABLE_SECONDS: Final = 1.0
 """A stream that served for this long counts as healthy, and resets the backoff when it breaks."""
@@ -80,7 +79,7 @@ class OpenStream:
 
 
 @dataclass(frozen=True, slots=True)
-class SendMessage(Generic[Q]):
+class SendMessage[Q]:
     """Send a message on the open stream. Must not block."""
 
     message: Q
@@ -97,7 +96,7 @@ class CancelStream:
 
 
 @dataclass(frozen=True, slots=True)
-class OnExtraStream(Generic[Q]):
+class OnExtraStream[Q]:
     """Execute an action on an extra stream instead of the main stream."""
 
     number: int
@@ -242,7 +241,7 @@ class StreamView(NamedTuple):
         return self.throttle.allows_stream(waited_seconds, has_proxy=self.has_proxy)
 
 
-class StreamMachine(Generic[Q, R]):
+class StreamMachine[Q, R]:
     """The lifecycle of one stream. Subclasses define the messages by implementing the hooks."""
 
     def __init__(self, random: Random, *, linger_seconds: float = 5.0) -> None:

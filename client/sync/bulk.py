@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Final, TypeVar, overload
+from typing import Any, Final, overload
 
 from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
@@ -12,9 +12,6 @@ from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
 from . import lazy_kv
 from .drivers.core import SyncCore
-
-Key = TypeVar("Key", bound=KeyLike)
-"""A mapping is invariant in its key type, so ``Mapping[KeyLike, ...]`` would reject most dicts."""
 
 DEFAULT_CONCURRENCY: Final = 8
 
@@ -98,7 +95,7 @@ class Bulk(Configurable[SyncCore]):
         timeout: Duration | None = None,
     ) -> lazy_kv.PutManyResult: ...
     @overload
-    def put_many(  # pyright: ignore[reportOverlappingOverload]
+    def put_many[Key: KeyLike](  # pyright: ignore[reportOverlappingOverload]
         self,
         items: Mapping[Key, KeyLike],
         *,

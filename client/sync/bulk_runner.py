@@ -4,17 +4,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from ..operations.bulk import BulkOperation
 from ..runtime.waiting import call, check_callback, shielded
 from .drivers.batches import SyncBatchSender
 from .drivers.core import SyncCore
 
-Result = TypeVar("Result")
 
-
-def run(
+def run[Result](
     core: SyncCore, bulk: BulkOperation[Result], progress: Callable[[int], object] | None
 ) -> Result:
     """Run a bulk operation to its end, and return its result."""

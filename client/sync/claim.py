@@ -195,7 +195,7 @@ class Claim:
                 if len(position.ahead) < self._queue.limit:
                     return
                 self._wait_for_room(own, position, is_first=known is not None)
-            except (Compacted, HistoryLost):
+            except Compacted, HistoryLost:
                 pass  # the watch cannot resume after a compaction or a restore, so reread
             except EtcdError as error:
                 if not waits_out(error, f"claim on {self._queue.name}"):

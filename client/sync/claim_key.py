@@ -55,7 +55,7 @@ class ClaimKey(ReservedKey):
                 if (own.value, own.lease) == (value, self.lease.id) or self.set_value(value):
                     return replace(joined, own=self.current or own)
                 self.current = None  # the existing key was deleted in the meantime
-        except (NotSent, Refused):
+        except NotSent, Refused:
             self._may_exist = self.current is not None
             raise
 
@@ -81,7 +81,7 @@ class ClaimKey(ReservedKey):
         txn = self._queue.join(self.lease.id, value)
         try:
             response = self._core.run_operation(commit_until_known, txn, None, unanswered)
-        except (NotSent, Refused):
+        except NotSent, Refused:
             self._unconfirmed = before
             raise
         if not unanswered:

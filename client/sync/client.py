@@ -12,11 +12,12 @@ from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 
+from google.protobuf.message import Message
+
 from ...base import environment, isolation
 from ...base.lazy import lazy_attributes
 from ...protos.etcdserverpb import LeaseRevokeRequest
-from ...protos.rpc import Reply as Response
-from ...protos.rpc import Request, Rpc
+from ...protos.rpc import Rpc
 from ..arguments import Duration, seconds
 from ..channel.endpoint_view import EndpointView, HeldWrites
 from ..config import Config, Settings, resolve, with_full_paths
@@ -187,7 +188,7 @@ class Client(Namespace):
         """
         return self._core.execute(kv.compact, revision, physical=physical, timeout=timeout)
 
-    def call(
+    def call[Request: Message, Response: Message](
         self,
         rpc: Rpc[Request, Response],
         request: Request,
@@ -224,7 +225,7 @@ class Client(Namespace):
                 return self._core.execute(raw.call, rpc, request, endpoint, timeout)
         return self._core.execute(raw.call, rpc, request, endpoint, timeout)
 
-    def stream(
+    def stream[Request: Message, Response: Message](
         self,
         rpc: Rpc[Request, Response],
         request: Request,

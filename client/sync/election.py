@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 from types import TracebackType
-from typing import Final, Self, TypeVar, cast
+from typing import Final, Self, cast
 
 from ...base import environment
 from ..arguments import Duration, Ttl, wait_seconds
@@ -38,8 +38,6 @@ from .recipe_core.watches import watch_after
 from .release import back_off
 from .term import Term
 from .watch import Watch
-
-T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 5.0
@@ -114,7 +112,7 @@ class Election:
         campaign = partial(self._campaign_with_retries, to_bytes(value, "value"), to_ttl(ttl))
         return LeaderTask(self._core, self._full_name, campaign, work)
 
-    def lead(
+    def lead[T](
         self,
         work: Callable[[Leadership], T],
         value: KeyLike = b"",
@@ -349,7 +347,7 @@ class LeaderWatch:
             return
         try:
             batch = watch.next_batch(max(deadline - monotonic(), 0.0))
-        except (Compacted, HistoryLost):
+        except Compacted, HistoryLost:
             self._drop_watch()
         except WaitTimedOut:
             raise WaitTimedOut(
@@ -370,7 +368,7 @@ class LeaderWatch:
                 range_, self._prefix, prefix=True, revision=self.revision
             )
             is_valid = self._state.matches(found)
-        except (Compacted, FutureRevision):
+        except Compacted, FutureRevision:
             is_valid = False
         if not is_valid:
             self._drop_watch()

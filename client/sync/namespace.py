@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeVar, Unpack, overload
+from typing import Any, Unpack, overload
 
 from ..arguments import Duration, Ttl
 from ..endpoints import PathLike
@@ -14,11 +14,6 @@ from ..keys import KeyLike, LeaseLike, to_bytes
 from ..recipes.configuration.values import DEFAULT_ENV, Section
 from . import lazy
 from .kv import KV
-
-T = TypeVar("T")
-V = TypeVar("V")
-M = TypeVar("M")
-New = TypeVar("New", bound=KeyLike | None)
 
 
 class Namespace(KV):
@@ -43,7 +38,7 @@ class Namespace(KV):
             raise InvalidArgument("prefix: at least one character is needed")
         return Namespace(self._core.within(start))
 
-    def transact(
+    def transact[T](
         self,
         function: Callable[[lazy.Transaction], T],
         *,
@@ -70,7 +65,7 @@ class Namespace(KV):
         """
         return lazy.transact(self, function, isolation, retry, timeout)
 
-    def update(
+    def update[New: KeyLike | None](
         self,
         key: KeyLike,
         function: Callable[[bytes | None], New],
@@ -117,7 +112,7 @@ class Namespace(KV):
     @overload
     def mirror(self, prefix: KeyLike) -> lazy.Mirror[bytes]: ...
     @overload
-    def mirror(self, prefix: KeyLike, values: lazy.As[V]) -> lazy.Mirror[V]: ...
+    def mirror[V](self, prefix: KeyLike, values: lazy.As[V]) -> lazy.Mirror[V]: ...
     def mirror(self, prefix: KeyLike, values: Any = bytes) -> lazy.Mirror[Any]:
         """Create a watch cache: a mapping of the keys under a prefix that stays up to date.
 
@@ -218,7 +213,7 @@ class Namespace(KV):
         self, app: str, **options: Unpack[lazy.SettingsArguments]
     ) -> lazy.LiveSettings[Section]: ...
     @overload
-    def settings(
+    def settings[M](
         self, app: str, model: type[M], **options: Unpack[lazy.SettingsArguments]
     ) -> lazy.LiveSettings[M]: ...
     def settings(

@@ -222,7 +222,7 @@ class Sweeper:
         try:
             with variables_of(check.lease._context):
                 return next(check.delays, None) if check.run() else RETRY_SECONDS
-        except (ClientClosed, LeaseNotFound):
+        except ClientClosed, LeaseNotFound:
             return None
         except Exception as error:
             if retries_in_background(error):

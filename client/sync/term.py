@@ -18,7 +18,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import Self
 
 from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed, EtcdError
@@ -31,8 +31,6 @@ from .lock import Leadership
 from .recipe_core import RecipeCore
 from .recipe_core.leases import revoke_after_close
 from .release import CloseCall
-
-T = TypeVar("T")
 
 
 class Term:
@@ -62,7 +60,7 @@ class Term:
         """Run the rest of the term on its own thread or task, which nothing interrupts."""
         self._background = Background(work, OrderedSet())
 
-    def run(self, work: Callable[[], T]) -> T | None:
+    def run[T](self, work: Callable[[], T]) -> T | None:
         """Run the function. Return None if the loss of leadership prevents or cancels it."""
         try:
             self.is_working = True  # first, so that close() sees this or has set ``lost``
@@ -72,7 +70,7 @@ class Term:
         finally:
             self.is_working = False
 
-    def _run_here(self, work: Callable[[], T]) -> T:
+    def _run_here[T](self, work: Callable[[], T]) -> T:
         self._runners.append(running())
         return work()
 

@@ -10,7 +10,7 @@ import math
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ...client.errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound, TimedOut
 from ...client.interceptors.caller import Caller
@@ -19,8 +19,6 @@ from ...client.sync.client import Client
 from ...protos import rpcs
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse, SnapshotResponse
 from ...protos.rpc import Rpc
-
-T = TypeVar("T")
 
 ENDPOINT_TIMEOUT_SECONDS: Final = 5.0
 """Time that a call waits for a reachable member.
@@ -36,7 +34,7 @@ _SLOW_RPCS: Final = frozenset({rpcs.KV_COMPACT, rpcs.MAINTENANCE_DEFRAGMENT, rpc
 """RPCs whose duration grows with the store. They have no default timeout."""
 
 
-def call_with_timeouts(attempt: Callable[..., T], timeout: float | None) -> T:
+def call_with_timeouts[T](attempt: Callable[..., T], timeout: float | None) -> T:
     """Run an idempotent stream request with the same time limits as a unary call.
 
     A stream has a single timeout, which covers both connecting and the response. The first attempt

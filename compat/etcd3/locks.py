@@ -67,7 +67,7 @@ class Lock:
 
     def _try_acquire(self) -> bool:
         lease = self.etcd_client.lease(self.ttl, **self._lease_options)
-        is_held: bool = False
+        is_held = False
         try:
             is_held, (result,) = self.etcd_client.transaction(
                 [Create(self.key) == 0], [Put(self.key, self.uuid, lease)], [Get(self.key)]
@@ -81,7 +81,7 @@ class Lock:
         else:
             ((_, holder),) = result
             self.revision = holder.response_header.revision
-        return is_held
+        return bool(is_held)
 
     def _await_deletion(self, seconds: float) -> None:
         """Wait up to ``seconds`` for the current holder's key to be deleted."""
@@ -108,7 +108,7 @@ class Lock:
         was_held, _ = self.etcd_client.transaction(
             [Value(self.key) == self.uuid], [Delete(self.key)], []
         )
-        return was_held
+        return bool(was_held)
 
     def refresh(self) -> list[LeaseKeepAliveResponse]:
         """Renew the lock's lease once.

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 from ...protos import etcdserverpb as pb
 from ...protos.mvccpb import KeyValue
 from .utils import lease_to_id, to_bytes
 
 Text: TypeAlias = str | bytes
-Choice = TypeVar("Choice")
 
 _ORDERS: Final[Mapping[str | None, pb.RangeRequest.SortOrder]] = {
     None: pb.RangeRequest.NONE,
@@ -149,7 +148,7 @@ def results_of(response: pb.TxnResponse) -> list[Any]:
     ]
 
 
-def _choose(name: str, value: str | None, choices: Mapping[str | None, Choice]) -> Choice:
+def _choose[Choice](name: str, value: str | None, choices: Mapping[str | None, Choice]) -> Choice:
     if value not in choices:
         allowed = ", ".join(map(repr, choices))
         raise ValueError(f"{name} must be one of {allowed}; got {value!r}")

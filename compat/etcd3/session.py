@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property, wraps
-from typing import Any, Concatenate, Final, NoReturn, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Final, NoReturn, Self
 
 from ...client.channel.endpoint_view import ConnectivityState
 from ...client.endpoints import PathLike, Tls, active_isolation
@@ -14,10 +14,6 @@ from . import lazy_grpc as grpc
 from .calls import StubClient
 from .endpoints import Endpoint, grpc_options_of
 from .watch import Watcher
-
-P = ParamSpec("P")
-T = TypeVar("T")
-S = TypeVar("S", bound="Session")
 
 _ERRORS: Final = {
     "DEADLINE_EXCEEDED": exceptions.ConnectionTimeoutError,
@@ -37,7 +33,9 @@ class EtcdTokenCallCredentials:
         callback(self._metadata, None)
 
 
-def translate_errors(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S, P], T]:
+def translate_errors[S: "Session", **P, T](
+    method: Callable[Concatenate[S, P], T],
+) -> Callable[Concatenate[S, P], T]:
     """Decorate a method to raise python-etcd3's exception for each status code that has one."""
 
     @wraps(method)

@@ -295,7 +295,7 @@ def _revision_of(outcome: Outcome) -> int:
 def _run_callback(callback: Callback, outcome: Outcome) -> None:
     try:
         callback(outcome)
-    except (Exception, SystemExit):  # the other watches still need this thread
+    except Exception, SystemExit:  # the other watches still need this thread
         import logging
 
         logging.getLogger("etcd3.watch").exception("watch callback raised an exception")

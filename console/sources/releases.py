@@ -52,7 +52,7 @@ class ReleaseSummary:
 def _seconds(timestamp: str) -> float | None:
     try:
         return datetime.fromisoformat(timestamp).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

@@ -7,13 +7,11 @@ import logging
 from collections.abc import Callable, Collection, Coroutine, Hashable
 from contextlib import suppress
 from time import monotonic
-from typing import Any, ClassVar, Final, TypeVar, cast
+from typing import Any, ClassVar, Final, cast
 
 from ...client.errors import EtcdError, PermissionDenied, Unauthenticated
 from ..notes import Notes
 from ..reader import Reader
-
-S = TypeVar("S", bound="Source")
 
 IDLE_SECONDS: Final = 60.0
 """The time for which a source keeps running after its last use."""
@@ -119,7 +117,7 @@ class SourceCache:
         self._used_at: dict[Hashable, float] = {}
         self._sweeping: asyncio.TimerHandle | None = None
 
-    def use(self, kind: Callable[..., S], *about: Hashable) -> S:
+    def use[S: Source](self, kind: Callable[..., S], *about: Hashable) -> S:
         """Return the source of this class and these arguments, and start it if necessary."""
         name = (kind, about)
         if name not in self._sources:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 
 from ...client.errors import PermissionDenied, Refused, Unauthenticated
 from ...client.operations.auth import Permission
@@ -17,8 +17,6 @@ INTERVAL_SECONDS: Final = 5.0
 MAX_NAMES: Final = 500
 """The number of users, and of roles, that are read. Each takes one request."""
 MAX_CONCURRENCY: Final = 8
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +87,7 @@ class Users(Source):
         )
 
 
-async def _each(names: Iterable[str], ask: Callable[[str], Awaitable[T]]) -> Mapping[str, T]:
+async def _each[T](names: Iterable[str], ask: Callable[[str], Awaitable[T]]) -> Mapping[str, T]:
     """Call ``ask`` for each name with bounded concurrency, skipping names deleted meanwhile."""
     semaphore, found = asyncio.Semaphore(MAX_CONCURRENCY), {}
 
@@ -97,7 +95,7 @@ async def _each(names: Iterable[str], ask: Callable[[str], Awaitable[T]]) -> Map
         async with semaphore:
             try:
                 found[name] = await ask(name)
-            except (PermissionDenied, Unauthenticated):
+            except PermissionDenied, Unauthenticated:
                 raise
             except Refused:
                 pass

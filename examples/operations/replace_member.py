@@ -7,11 +7,8 @@ and promotes it once it has caught up. Set ETCD_PINWHEEL_ENDPOINTS if etcd is no
 import sys
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from etcd_pinwheel import CallError, Client, EtcdError, Member
-
-T = TypeVar("T")
 
 TIMEOUT_SECONDS = 600.0
 RETRYABLE = ("unhealthy cluster", "not enough started members", "in sync with leader")
@@ -51,7 +48,7 @@ def initial_cluster(etcd: Client, new: Member, new_name: str) -> str:
     return f"--initial-cluster={','.join(urls)}"
 
 
-def retry_until_accepted(change: Callable[[], T]) -> T:
+def retry_until_accepted[T](change: Callable[[], T]) -> T:
     """Retry a membership change until the cluster accepts it."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:

@@ -20,7 +20,7 @@ from collections.abc import (
     Mapping,
     Sequence,
 )
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from google.protobuf.json_format import MessageToDict, ParseDict, ParseError
 from google.protobuf.message import Message
@@ -36,7 +36,6 @@ from .probes import STARTING
 
 _log = logging.getLogger(__name__)
 
-Result = TypeVar("Result")
 
 _PREFIX: Final = "/v3/"
 
@@ -204,7 +203,7 @@ async def _serve(method: Method, request: HttpRequest) -> HttpResponse:
     return HttpResponse(200, b"", more=_lines(rpc, first, replies, call))
 
 
-async def _with_deadline(work: Awaitable[Result], call: Call) -> Result:
+async def _with_deadline[Result](work: Awaitable[Result], call: Call) -> Result:
     """Await ``work``, or raise ``Refused`` when the caller's deadline expires."""
     seconds = None if call.deadline is None else call.deadline - environment.monotonic()
     deadline = asyncio.timeout(seconds)
@@ -261,7 +260,7 @@ async def _lines(
 # JSON
 
 
-async def _offload_if_large(size_bytes: int, work: Callable[[], Result]) -> Result:
+async def _offload_if_large[Result](size_bytes: int, work: Callable[[], Result]) -> Result:
     """Run ``work``, in a thread if its input is large, so that heartbeats are not delayed."""
     return work() if size_bytes < _LARGE_BYTES else await asyncio.to_thread(work)
 

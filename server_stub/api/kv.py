@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 from ...protos import rpcs
 from ...protos.errors import COMPACTED, FUTURE_REVISION, Refused
@@ -48,8 +48,6 @@ from .validation import (
     is_read_only,
     is_serializable,
 )
-
-T = TypeVar("T")
 
 FIRST_CHUNK_KEYS: Final = 10
 READ_ATTEMPTS: Final = 3
@@ -137,7 +135,7 @@ class KV:
         if self._authenticator.is_on and call.user.revision < self._authenticator.store.revision:
             call.user = await self._authenticator.user_of(call.metadata, call.common_name)
 
-    async def _read(self, start: Callable[[], Work[T]]) -> T:
+    async def _read[T](self, start: Callable[[], Work[T]]) -> T:
         """Read in slices, and start over if the revision is compacted in the meantime.
 
         After ``READ_ATTEMPTS``, read without pausing, which blocks other work. Raises ``Refused``.

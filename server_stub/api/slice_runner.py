@@ -4,11 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from typing import TypeVar
 
 from ..mvcc.slices import Work
-
-T = TypeVar("T")
 
 
 class SliceRunner:
@@ -20,7 +17,7 @@ class SliceRunner:
     def __init__(self) -> None:
         self._turn = asyncio.Lock()
 
-    async def run(self, work: Work[T]) -> T:
+    async def run[T](self, work: Work[T]) -> T:
         """Run `work` to completion and return its result. Its exceptions propagate."""
         while True:
             try:

@@ -58,10 +58,10 @@ def parse_request(data: bytes) -> InternalRaftRequest:
                 return _from_v2(fields)
         try:
             return InternalRaftRequest.FromString(data)
-        except (DecodeError, UnicodeDecodeError):
+        except DecodeError, UnicodeDecodeError:
             request = _parse_leniently(data)
         return _from_raw(request) if is_raw(request) else request
-    except (DecodeError, ValueError):
+    except DecodeError, ValueError:
         raise UnknownRequest(f"an entry of {len(data)} bytes in an unknown format") from None
 
 
@@ -108,7 +108,7 @@ def _parse_leniently(data: bytes) -> InternalRaftRequest:
     request = InternalRaftRequest()
     try:
         merge_leniently(request, data)
-    except (DecodeError, UnicodeDecodeError):
+    except DecodeError, UnicodeDecodeError:
         request = raw_type(InternalRaftRequest)()
         merge_leniently(request, data)
     return request

@@ -9,15 +9,13 @@ In memory a name is a ``str``, with undecodable bytes as lone surrogates (PEP 38
 
 from __future__ import annotations
 
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorProto
 from google.protobuf.message import DecodeError, Message
 from google.protobuf.message_factory import GetMessageClass
 
 from ...protos import authpb, etcdserverpb, membershippb
-
-M = TypeVar("M", bound=Message)
 
 _RAW_PACKAGE: Final = "rawnames"
 _RAW_MESSAGES: Final = frozenset(
@@ -53,7 +51,7 @@ def raw_type(regular: type[Message]) -> Any:
     return _RAW_TYPES[regular.DESCRIPTOR.name]
 
 
-def parse_raw(regular: type[M], data: bytes) -> M:
+def parse_raw[M: Message](regular: type[M], data: bytes) -> M:
     """Parse a message as its raw variant. Read its names with :func:`decode_name`.
 
     Raises:
@@ -62,11 +60,11 @@ def parse_raw(regular: type[M], data: bytes) -> M:
     return cast("M", raw_type(regular).FromString(data))
 
 
-def parse_either(regular: type[M], data: bytes) -> M:
+def parse_either[M: Message](regular: type[M], data: bytes) -> M:
     """Parse a message, as its raw variant only if it has a string that is not UTF-8."""
     try:
         return regular.FromString(data)
-    except (DecodeError, UnicodeDecodeError):  # the latter from protobuf's pure Python parser
+    except DecodeError, UnicodeDecodeError:  # the latter from protobuf's pure Python parser
         return parse_raw(regular, data)
 
 
@@ -75,7 +73,7 @@ def is_raw(message: Message) -> bool:
     return message.DESCRIPTOR.file.package == _RAW_PACKAGE
 
 
-def build(regular: type[M], **fields: str | list[str]) -> M:
+def build[M: Message](regular: type[M], **fields: str | list[str]) -> M:
     """Return a message with these string fields. It is raw only if one of them is not UTF-8."""
     values = [each if isinstance(each, list) else [each] for each in fields.values()]
     if all(is_utf8(name) for names in values for name in names):

@@ -6,12 +6,9 @@ import dataclasses
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Any, Final, Generic, TypeVar, overload
+from typing import Any, Final, overload
 
 from . import values
-
-T = TypeVar("T")
-U = TypeVar("U")
 
 MEMBER: Final = "Member"
 CLUSTERING: Final = "Clustering"
@@ -44,7 +41,7 @@ class Support(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Flag(Generic[T]):
+class Flag[T]:
     """A server flag."""
 
     section: str
@@ -68,7 +65,7 @@ class Flag(Generic[T]):
     @overload
     def field(self) -> T: ...
     @overload
-    def field(self, default: U) -> U: ...
+    def field[U](self, default: U) -> U: ...
     def field(self, default: Any = None) -> Any:
         """Return a dataclass field that this flag sets, typed as the flag's value.
 

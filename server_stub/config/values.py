@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import SplitResult, urlsplit
 
 from ...base.text.go_syntax import boolean as boolean
@@ -20,8 +20,6 @@ from ...base.text.nesting import parse_json
 
 LOG_LEVELS: Final = ("debug", "info", "warn", "error", "dpanic", "panic", "fatal")
 _DEFAULT_QUOTA_BYTES: Final = 2 << 30
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +123,7 @@ def between(low: int, high: int) -> Callable[[str], int]:
     return bounded
 
 
-def meaning(meanings: Mapping[str, T]) -> Callable[[str], T]:
+def meaning[T](meanings: Mapping[str, T]) -> Callable[[str], T]:
     """Return a parser that accepts only the keys of ``meanings``, and returns their values."""
 
     def parse(value: str) -> T:
@@ -169,7 +167,7 @@ def log_rotation(value: str) -> tuple[int, int]:
     try:
         options = parse_json(value)
         size_mb, backups = int(options.get("maxsize") or 100), int(options.get("maxbackups") or 0)
-    except (ValueError, TypeError, AttributeError, OverflowError):
+    except ValueError, TypeError, AttributeError, OverflowError:
         raise ValueError('expected JSON like {"maxsize": 100, "maxbackups": 5}') from None
     if size_mb < 1 or backups < 0:
         raise ValueError("maxsize must be positive, and maxbackups must not be negative")

@@ -32,7 +32,7 @@ def compose(text: str) -> Iterator[Node]:
         for root in yaml.compose_all(text):
             _Expansion().measure(root, MAX_DEPTH)
             yield root
-    except (TooDeep, RecursionError):
+    except TooDeep, RecursionError:
         raise ValueError(_TOO_DEEP) from None
 
 

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from google.protobuf.message import Message
 
@@ -21,9 +21,6 @@ from .errors import LocalMemberError
 
 if TYPE_CHECKING:
     import grpc
-
-Request = TypeVar("Request", bound=Message)
-Reply = TypeVar("Reply", bound=Message)
 
 
 _LOGIN_REQUIRED_CODES: Final = ("INVALID_ARGUMENT", "UNAUTHENTICATED")
@@ -129,7 +126,7 @@ def status_of(
     return MemberStatus.of(reply)
 
 
-def call_as(
+def call_as[Request: Message, Reply: Message](
     login: Login | None,
     endpoint: str,
     rpc: Rpc[Request, Reply],
@@ -166,7 +163,7 @@ def statuses_of(
         return list(threads.map(try_status, endpoints))
 
 
-def call(
+def call[Request: Message, Reply: Message](
     endpoint: str,
     rpc: Rpc[Request, Reply],
     request: Request,

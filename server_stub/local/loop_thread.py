@@ -6,11 +6,9 @@ import asyncio
 import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
 from ..system import new_event_loop, raise_open_file_limit
-
-T = TypeVar("T")
 
 
 class LoopThread:
@@ -22,11 +20,11 @@ class LoopThread:
         self._thread = threading.Thread(target=self._loop.run_forever, name=name, daemon=True)
         self._thread.start()
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> Future[T]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> Future[T]:
         """Schedule a coroutine on the loop without waiting for it."""
         return asyncio.run_coroutine_threadsafe(work, self._loop)
 
-    def run(self, work: Coroutine[Any, Any, T], timeout_seconds: float | None = None) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T], timeout_seconds: float | None = None) -> T:
         """Run a coroutine on the loop and return its result. Cancel it on timeout or interrupt."""
         future = self.spawn(work)
         try:
@@ -35,7 +33,7 @@ class LoopThread:
             future.cancel()
             raise
 
-    def call(self, work: Callable[[], T]) -> T:
+    def call[T](self, work: Callable[[], T]) -> T:
         """Call a function on the loop, and return its result."""
 
         async def called() -> T:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Final, TypeVar
+from typing import Final
+
+from google.protobuf.message import Message
 
 from ...protos import errors
 from ...protos.etcdserverpb import (
@@ -20,10 +22,9 @@ from ...protos.rpcs import (
     CLUSTER_MEMBER_PROMOTE,
     CLUSTER_MEMBER_REMOVE,
 )
-from .calls import CallFailed, Login, Reply, Request, call_as
+from .calls import CallFailed, Login, call_as
 from .certificates import ClientSettings
 
-T = TypeVar("T")
 CALL_SECONDS: Final = 10.0
 _POLL_SECONDS: Final = 0.05
 _TRANSIENT_ERRORS: Final = {
@@ -93,14 +94,16 @@ class Membership:
             timeout_seconds,
         )
 
-    def _call(self, endpoint: str, rpc: Rpc[Request, Reply], request: Request) -> Reply:
+    def _call[Request: Message, Reply: Message](
+        self, endpoint: str, rpc: Rpc[Request, Reply], request: Request
+    ) -> Reply:
         return call_as(self._login, endpoint, rpc, request, CALL_SECONDS, self._tls)
 
     def _members(self, endpoint: str) -> Sequence[Member]:
         request = MemberListRequest(linearizable=True)
         return self._call(endpoint, CLUSTER_MEMBER_LIST, request).members
 
-    def _retry(
+    def _retry[T](
         self,
         change: Callable[[str], T],
         outcome: Callable[[Sequence[Member]], T | None],

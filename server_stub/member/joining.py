@@ -362,7 +362,7 @@ async def resolve(urls: Iterable[str]) -> dict[str, str]:
             return url
         try:
             found = await loop.getaddrinfo(parts.hostname, parts.port)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return url
         address = min(str(each[4][0]) for each in found)
         return f"{parts.scheme}://{address}:{parts.port}"

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
-from typing import Generic, TypeAlias, TypeVar
-
-Member = TypeVar("Member", bound=Hashable)
+from typing import TypeAlias
 
 _Bound: TypeAlias = tuple[bool, bytes]
 """The sortable end of an interval: (False, end), or (True, b"") if it is unbounded."""
 
 
-class _Node(Generic[Member]):
+class _Node[Member: Hashable]:
     """An interval and its members.
 
     Invariants: smaller intervals are on the left, no child has a higher priority than its parent,
@@ -40,7 +38,7 @@ class _Node(Generic[Member]):
             self.max_bound = self.right.max_bound
 
 
-class IntervalTree(Generic[Member]):
+class IntervalTree[Member: Hashable]:
     """Members indexed by key interval [start, end). An end of None means no upper bound."""
 
     def __init__(self) -> None:
@@ -78,7 +76,7 @@ def _bound_of(end: bytes | None) -> _Bound:
     return (True, b"") if end is None else (False, end)
 
 
-def _added(
+def _added[Member: Hashable](
     node: _Node[Member] | None, start: bytes, bound: _Bound, member: Member
 ) -> _Node[Member]:
     if node is None:
@@ -102,7 +100,7 @@ def _added(
     return node
 
 
-def _removed(
+def _removed[Member: Hashable](
     node: _Node[Member] | None, start: bytes, bound: _Bound, member: Member
 ) -> _Node[Member] | None:
     if node is None:
@@ -118,7 +116,9 @@ def _removed(
     return node
 
 
-def _joined(left: _Node[Member] | None, right: _Node[Member] | None) -> _Node[Member] | None:
+def _joined[Member: Hashable](
+    left: _Node[Member] | None, right: _Node[Member] | None
+) -> _Node[Member] | None:
     """Merge two trees, where every interval in `left` precedes every interval in `right`."""
     if left is None or right is None:
         return left or right
@@ -131,7 +131,7 @@ def _joined(left: _Node[Member] | None, right: _Node[Member] | None) -> _Node[Me
     return right
 
 
-def _check_node(node: _Node[Member] | None) -> list[tuple[bytes, _Bound]]:
+def _check_node[Member: Hashable](node: _Node[Member] | None) -> list[tuple[bytes, _Bound]]:
     """Check the invariants of the subtree; return its intervals in order."""
     if node is None:
         return []

@@ -38,7 +38,7 @@ class Pacer:
         return True
 
 
-def run_to_end(work: Work[T]) -> T:
+def run_to_end[T](work: Work[T]) -> T:
     """Run all slices of `work` and return its result."""
     while True:
         try:
@@ -48,7 +48,7 @@ def run_to_end(work: Work[T]) -> T:
             return result
 
 
-def drain(items: list[T], count: int) -> Iterator[list[T]]:
+def drain[T](items: list[T], count: int) -> Iterator[list[T]]:
     """Remove and yield `count` items at a time, because freeing a million at once is slow."""
     items.reverse()
     while items:

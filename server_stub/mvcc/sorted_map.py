@@ -5,16 +5,14 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from itertools import accumulate, chain
-from typing import Final, Generic, TypeVar
-
-V = TypeVar("V")
+from typing import Final
 
 MAX_LEAF_KEYS: Final = 512
 _FEW_LEAVES: Final = 16
 """A count over at most this many leaves adds up their sizes instead of using the offsets."""
 
 
-class SortedMap(Generic[V]):
+class SortedMap[V]:
     """A mapping that iterates in key order.
 
     A leaf is a list of keys and a list of values. Each pair therefore costs only two references,

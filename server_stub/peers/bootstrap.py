@@ -62,7 +62,7 @@ async def _fetch(dialer: Dialer, url: str) -> ClusterInfo:
             version=cluster,
             etcd_version="" if is_bundled(versions.headers) else server,
         )
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         raise PeerUnreachable(f"{url}: the response is not from an etcd member") from None
 
 

@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 from ..acceptor import socket_path
@@ -16,8 +16,6 @@ from . import legacy_protocol
 from .connection import NoResponse, PeerConnection
 from .limits import PeerLimits
 from .receiver import PeerUnreachable
-
-T = TypeVar("T")
 
 UNIX_SERVER_NAME: Final = "localhost"
 """The TLS server name for a Unix socket, which has no host name."""
@@ -37,7 +35,7 @@ class Dialer:
         """Connect to a URL within ``connect_seconds``. Raises ``PeerUnreachable``."""
         return (await self.dial_and(url, lambda _: asyncio.sleep(0)))[0]
 
-    async def dial_and(
+    async def dial_and[T](
         self, url: str, exchange: Callable[[PeerConnection], Awaitable[T]]
     ) -> tuple[PeerConnection, T]:
         """Connect and run ``exchange`` within ``connect_seconds``, and return both results.

@@ -102,7 +102,7 @@ class PeerHandlers:
             )
             if not isinstance(revision, int) or abs(revision) >= 1 << 63:
                 raise ValueError
-        except (ValueError, AttributeError, RecursionError):
+        except ValueError, AttributeError, RecursionError:
             raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
         found = await self._context.receiver.hash_kv(revision, recompute=recompute)
         is_legacy = http_client.RECOMPUTE in fields and http_client.EXACT not in fields

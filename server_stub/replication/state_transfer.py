@@ -26,7 +26,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import BinaryIO, Final, TypeVar
+from typing import BinaryIO, Final
 
 from ...protos import raftpb
 from ...protos.errors import Code, Refusal, Refused
@@ -48,7 +48,6 @@ from .replica import Replica
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 RECEIVED_SUFFIX: Final = ".snap.db"
 CATCH_UP_SECONDS: Final = 30.0
@@ -180,7 +179,7 @@ class StateTransfer:
                         await asyncio.wait([copying])
                 raise
 
-    async def read_copy(self, read: Callable[[Rows], T]) -> T:
+    async def read_copy[T](self, read: Callable[[Rows], T]) -> T:
         """Run `read` in a thread on a copy of the applied state, and return its result.
 
         Raises the same errors as :meth:`copy`.
@@ -268,7 +267,7 @@ def _restored(path: Path) -> Restored:
     return _read(path, restore)
 
 
-def _read(path: Path, read: Callable[[Rows], T]) -> T:
+def _read[T](path: Path, read: Callable[[Rows], T]) -> T:
     with ReadOnlyBackend(path) as copy:
         return read(copy)
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from ...protos.errors import (
     LEASE_NOT_FOUND,
@@ -36,7 +36,6 @@ from .reads import Reads
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 CATCH_UP_SECONDS: Final = 1.0
 """The time that the leader waits for its applier before it responds about a lease."""
@@ -122,7 +121,7 @@ class LeaseRenewal:
         reply.header.revision = self._applier.revision
         return reply
 
-    async def _at_leader(
+    async def _at_leader[T](
         self,
         local: Callable[[], Awaitable[T]],
         forward: Callable[[PeerClient, float], Awaitable[T]],

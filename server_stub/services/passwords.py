@@ -7,15 +7,13 @@ import os
 from collections.abc import Callable
 from concurrent.futures import Executor
 from functools import cached_property
-from typing import Final, TypeVar
+from typing import Final
 
 from ...base import environment
 from ...protos.errors import TOO_MANY_REQUESTS, Code, Refusal, Refused
 from ..auth.names import encode_name
 from ..auth.rules import MAX_PASSWORD_BYTES
 from ..metering import METER
-
-Result = TypeVar("Result")
 
 MAX_WAITING: Final = 1000
 """The limit on pending hash operations. Further ones are rejected immediately."""
@@ -74,7 +72,7 @@ class Passwords:
 
         return await self._run(compare)
 
-    async def _run(self, work: Callable[[], Result]) -> Result:
+    async def _run[Result](self, work: Callable[[], Result]) -> Result:
         if self._waiting >= MAX_WAITING:
             raise Refused(TOO_MANY_REQUESTS)
         self._waiting += 1

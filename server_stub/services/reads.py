@@ -29,7 +29,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from ...protos.errors import (
     LEADER_CHANGED,
@@ -45,8 +45,6 @@ from ..light_tasks import Wakeups
 from ..raft.core import Raft, ReadState
 from ..raft.messages import NO_MEMBER
 
-Ticket = TypeVar("Ticket")
-
 RETRY_SECONDS: Final = 0.5
 """The delay before a ReadIndex request is retried, as in etcd."""
 _ID_BYTES: Final = 8
@@ -54,13 +52,13 @@ _IDS: Final = 2 ** (8 * _ID_BYTES)
 
 
 @dataclass(slots=True)
-class _Reader(Generic[Ticket]):
+class _Reader[Ticket]:
     ticket: Ticket
     deadline: float
     wants_applied: bool
 
 
-class ReadQueue(Generic[Ticket]):
+class ReadQueue[Ticket]:
     """The readers that wait for a read index, and the ReadIndex requests sent for them.
 
     This class is sans-I/O, and ``now`` is in seconds. A ticket is any object that the caller uses

@@ -8,16 +8,13 @@ from collections.abc import Callable, Coroutine, Generator
 from concurrent.futures import Future
 from contextvars import Context
 from functools import wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from .loop import Process
 from .threads import Scheduler, SimulatedThread, ThreadExit, Waiters
 
-T = TypeVar("T")
-Method = TypeVar("Method", bound=Callable[..., Coroutine[Any, Any, Any]])
 
-
-class ThreadFuture(Future[T]):
+class ThreadFuture[T](Future[T]):
     """The result of a simulated thread. Threads call ``result()``, and tasks await it."""
 
     def __init__(
@@ -72,7 +69,7 @@ class ThreadFuture(Future[T]):
         return self.result()
 
 
-def blocks_in_threads(method: Method) -> Method:
+def blocks_in_threads[Method: Callable[..., Coroutine[Any, Any, Any]]](method: Method) -> Method:
     """Make an async method of a cluster or a member a blocking one for simulated threads."""
     return cast("Method", _DualMethod(method))
 
@@ -97,7 +94,7 @@ class _DualMethod:
         return call
 
 
-def _run_task(scheduler: Scheduler, coroutine: Coroutine[Any, Any, T]) -> T:
+def _run_task[T](scheduler: Scheduler, coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine on the calling thread's host, and wait for its result."""
     __tracebackhide__ = True
     task: asyncio.Task[T] = scheduler.loop.create_task(coroutine)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine, Iterator, Sequence
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, ParamSpec, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from ...protos.errors import Refused
 from ..local.cluster import CHANGE_SECONDS, LEADER_SECONDS, REMOVED_SECONDS
@@ -24,8 +24,6 @@ from .topology import Topology
 if TYPE_CHECKING:
     from ..member.member import Member
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _POLL_SECONDS: Final = 0.02
 _RETRY_SECONDS: Final = 0.1
@@ -129,7 +127,7 @@ class SimulatedCluster(Topology):
         check_seconds(seconds)
         await asyncio.sleep(seconds)
 
-    def submit(
+    def submit[**P, T](
         self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
     ) -> ThreadFuture[T]:
         """Run a function on a new simulated thread of the caller's host.
@@ -427,7 +425,7 @@ class SimulatedCluster(Topology):
             await member._restore(Path(snapshot), bump_revision)
         await self.start()
 
-    async def _on_leader(
+    async def _on_leader[T](
         self,
         text: str,
         change: Callable[[Member], Coroutine[Any, Any, T]],

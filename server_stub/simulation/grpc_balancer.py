@@ -6,7 +6,7 @@ import asyncio
 import math
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 from ...http2.client import ClientSide, ClientStream, StreamFailure
 from ...http2.connection import ConnectionFailed, Http2
@@ -21,7 +21,6 @@ from .member import CLIENT_PORT, SimulatedMember
 from .network_loop import NetworkLoop
 
 _Head: TypeAlias = Sequence[Header]
-_Side = TypeVar("_Side", bound=Http2[_Head, Any])
 _CONNECT_TIMEOUT_SECONDS: Final = 5.0
 
 
@@ -107,10 +106,10 @@ def _parse(headers: Sequence[Header], _is_oversized: bool) -> _Head:
     return tuple(headers)
 
 
-class _Connection(asyncio.Protocol, Generic[_Side]):
+class _Connection[Side: Http2[_Head, Any]](asyncio.Protocol):
     """An HTTP/2 connection on either side of the proxy."""
 
-    http2: _Side
+    http2: Side
     transport: asyncio.Transport
     _take: Callable[[], bytes]
     _is_flush_scheduled = False

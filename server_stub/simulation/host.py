@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable, Coroutine
 from contextvars import copy_context
 from functools import partial
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from ...base import environment
 from .blocking import ThreadFuture
@@ -17,9 +17,6 @@ from .network_loop import NetworkLoop
 from .process import HostProcess
 from .threads import CALL_CHANCE
 from .timeline import Kind
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class SimulatedHost:
@@ -47,7 +44,7 @@ class SimulatedHost:
         """Whether the process is frozen."""
         return self._process.is_paused
 
-    def create_task(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def create_task[T](self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run a coroutine on this host.
 
         Args:
@@ -58,7 +55,7 @@ class SimulatedHost:
         """
         return self._loop.create_task(coroutine, context=self._process.adopt(copy_context()))
 
-    def submit(
+    def submit[**P, T](
         self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
     ) -> ThreadFuture[T]:
         """Run a function on a new simulated thread of this host.
@@ -91,7 +88,7 @@ class SimulatedHost:
             scheduler.preempt(CALL_CHANCE)
         return future
 
-    def call(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def call[**P, T](self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Call a function on this host, as in ``host.call(AsyncClient, cluster.endpoints)``.
 
         Args:

@@ -8,11 +8,8 @@ from __future__ import annotations
 from collections import deque
 from queue import Empty
 from threading import get_ident
-from typing import Generic, TypeVar
 
 from .threads import Scheduler, Waiters
-
-T = TypeVar("T")
 
 
 class Lock:
@@ -128,7 +125,7 @@ class Event:
         )
 
 
-class Queue(Generic[T]):
+class Queue[T]:
     """A ``queue.SimpleQueue`` in virtual time."""
 
     def __init__(self, scheduler: Scheduler) -> None:

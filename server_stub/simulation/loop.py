@@ -16,14 +16,12 @@ from datetime import UTC, datetime
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
-from typing import Any, Final, TypeVarTuple
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from ...base import environment
 from ...base.environment import Environment, SimulationError
 from ...base.ordered_set import OrderedSet
-
-Ts = TypeVarTuple("Ts")
 
 EPOCH_SECONDS: Final = 1_767_225_600
 """The wall-clock time at which every simulation starts: 2026-01-01 00:00 UTC."""
@@ -307,14 +305,14 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def time(self) -> float:
         return self.now
 
-    def call_soon(
+    def call_soon[*Ts](
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> Any:
         handle = self._new_handle(-math.inf, callback, args, context)
         self.ready.append(handle)
         return handle
 
-    def call_soon_threadsafe(
+    def call_soon_threadsafe[*Ts](
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> Any:
         if self._is_running and not environment.current().is_simulated:
@@ -325,7 +323,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         text = "a real thread called into the simulation, so the seed cannot replay this run"
         self.call_soon(warnings.warn, RuntimeWarning(text))
 
-    def call_at(
+    def call_at[*Ts](
         self,
         when: float,
         callback: Callable[[*Ts], object],
@@ -336,7 +334,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         heappush(self._timers, (handle.due, next(self._numbers), handle))
         return handle
 
-    def call_later(
+    def call_later[*Ts](
         self,
         delay: float,
         callback: Callable[[*Ts], object],
@@ -383,7 +381,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def get_task_factory(self) -> None:
         return None
 
-    def run_in_executor(
+    def run_in_executor[*Ts](
         self, executor: Executor | None, func: Callable[[*Ts], object], *args: *Ts
     ) -> Any:
         """Call a function on this thread, because no seed determines when another thread runs."""
@@ -396,7 +394,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def set_default_executor(self, executor: Any) -> None:
         """Do nothing, because this loop uses no executor."""
 
-    def add_signal_handler(self, sig: int, callback: Callable[[*Ts], object], *args: *Ts) -> None:
+    def add_signal_handler[*Ts](
+        self, sig: int, callback: Callable[[*Ts], object], *args: *Ts
+    ) -> None:
         """Do nothing, because a simulated process receives no signals."""
 
     def remove_signal_handler(self, sig: int) -> bool:

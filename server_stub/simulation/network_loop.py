@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable
 from concurrent.futures import Executor
 from contextvars import copy_context
-from typing import Any, Final, NoReturn, TypeVar, TypeVarTuple
+from typing import Any, Final, NoReturn
 from weakref import WeakKeyDictionary
 
 from ...base.environment import SimulationError
@@ -21,9 +21,6 @@ from .threads import Scheduler
 from .timeline import Timeline
 from .transport import SimulatedTransport
 from .watchdog import STUCK_SECONDS
-
-Ts = TypeVarTuple("Ts")
-S = TypeVar("S", bound=Socket)
 
 _START_SECONDS: Final = 1000.0
 """A real monotonic clock is never near zero, so code may use zero for "long ago"."""
@@ -72,7 +69,7 @@ class NetworkLoop(VirtualLoop):
             self._real_threads.add(caller.f_locals["future"], future)
         return future
 
-    def run_in_executor(
+    def run_in_executor[*Ts](
         self, executor: Executor | None, func: Callable[[*Ts], object], *args: *Ts
     ) -> Any:
         if isinstance(executor, Worker):
@@ -130,7 +127,7 @@ class NetworkLoop(VirtualLoop):
 
     # Listening
 
-    def add_reader(self, fd: Any, callback: Callable[[*Ts], object], *args: *Ts) -> None:
+    def add_reader[*Ts](self, fd: Any, callback: Callable[[*Ts], object], *args: *Ts) -> None:
         listener, context = _simulated(fd, ListeningSocket), copy_context()
 
         def accept() -> None:
@@ -197,7 +194,7 @@ class TcpServer(asyncio.AbstractServer):
         await self._closed.wait()
 
 
-def _simulated(given: object, kind: type[S]) -> S:
+def _simulated[S: Socket](given: object, kind: type[S]) -> S:
     if not isinstance(given, kind):
         raise SimulationError(
             "a real socket cannot be simulated; use asyncio.open_connection() or start_server()"

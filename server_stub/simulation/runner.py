@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final, TypeVar, overload
+from typing import Any, Final, overload
 
 from ...base.environment import REAL, SimulationError
 from .capacity import Capacity, check_capacity
@@ -23,8 +23,6 @@ from .threads import SimulatedThread
 from .topology import check_positive
 from .watchdog import STUCK_SECONDS
 
-T = TypeVar("T")
-
 DEADLINE_SECONDS: Final = 3600.0
 MAX_SIZE: Final = 15
 _CLEANUP_SECONDS: Final = 30.0
@@ -34,7 +32,7 @@ _CLEANUP_ROUNDS: Final = 5
 
 
 @overload
-def simulate(
+def simulate[T](
     scenario: Callable[[SimulatedCluster], Awaitable[T]],
     *,
     blocking: bool | None = ...,
@@ -50,7 +48,7 @@ def simulate(
 
 
 @overload
-def simulate(
+def simulate[T](
     scenario: Callable[[SimulatedCluster], T],
     *,
     blocking: bool | None = ...,
@@ -65,7 +63,7 @@ def simulate(
 ) -> T: ...
 
 
-def simulate(
+def simulate[T](
     scenario: Callable[[SimulatedCluster], Awaitable[T] | T],
     *,
     blocking: bool | None = None,

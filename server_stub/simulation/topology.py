@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import permutations
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 from .grpc_balancer import SimulatedGrpcBalancer
 from .host import SimulatedHost, check_seconds
@@ -15,7 +15,6 @@ from .network import Link
 from .network_loop import NetworkLoop
 
 Heal: TypeAlias = Callable[[], None]
-Balancer = TypeVar("Balancer", bound=SimulatedLoadBalancer)
 
 
 class Topology:
@@ -117,7 +116,7 @@ class Topology:
         """
         return self._add_balancer(SimulatedGrpcBalancer, name, health_check_seconds)
 
-    def _add_balancer(
+    def _add_balancer[Balancer: SimulatedLoadBalancer](
         self, kind: type[Balancer], name: str, health_check_seconds: float | None
     ) -> Balancer:
         if health_check_seconds is not None:

@@ -22,11 +22,10 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Itera
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from etcd_pinwheel import AsyncClient, AsyncLease, AsyncTransaction, __version__
 
-T = TypeVar("T")
 Measure = Callable[[], Awaitable[None]]
 
 TTL_SECONDS: Final = 120
@@ -51,7 +50,7 @@ def expect(what: str, found: object, expected: object) -> None:
         raise WrongResult(f"{what} must be {expected}; got {found}")
 
 
-async def together(calls: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
+async def together[T](calls: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
     return await asyncio.gather(*calls)
 
 
@@ -89,7 +88,7 @@ class Run:
     async def grant_leases(self) -> list[AsyncLease]:
         return await self.enter(etcd.lease(TTL_SECONDS) for etcd in self.clients)
 
-    async def enter(self, managers: Iterable[AbstractAsyncContextManager[T]]) -> list[T]:
+    async def enter[T](self, managers: Iterable[AbstractAsyncContextManager[T]]) -> list[T]:
         """Enter the context managers concurrently, and leave them concurrently after the run."""
         pairs = [(AsyncExitStack(), manager) for manager in managers]
         self.stack.push_async_callback(lambda: together(stack.aclose() for stack, _ in pairs))

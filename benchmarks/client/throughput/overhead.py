@@ -30,7 +30,7 @@ from etcd_pinwheel.client.channel.subchannel import Subchannel, SubchannelChange
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.runtime.flow import Flow, T
+from etcd_pinwheel.client.runtime.flow import Flow
 from etcd_pinwheel.client.sync.drivers.core import SyncCore
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 from etcd_pinwheel.client.sync.kv import KV
@@ -97,7 +97,7 @@ class InstantRuntime(SyncRuntime):
     def close(self, subchannel: Subchannel) -> None:
         subchannel.handle = None
 
-    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
+    def spawn[T](self, flow: Flow[T], then: Callable[[T], None]) -> None:
         """Run a probe or a cluster ID check at once, so that no thread disturbs the measurement."""
         response = None
         try:

@@ -10,12 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from statistics import median
-from typing import TypeVar
-
-Item = TypeVar("Item")
 
 
-def rotated(contenders: Sequence[Item], by: int) -> Sequence[Item]:
+def rotated[Item](contenders: Sequence[Item], by: int) -> Sequence[Item]:
     """Return the contenders in a round's order. They take turns going first, to avoid bias."""
     at = by % len(contenders)
     return (*contenders[at:], *contenders[:at])

@@ -58,7 +58,7 @@ def scrape(member: AnyMember, timeout_seconds: float) -> dict[str, float] | None
     try:
         with urlopen(f"http://{member.endpoint}/metrics", timeout=timeout_seconds) as response:
             return parsed(response.read().decode())
-    except (OSError, HTTPException):  # the member may exit in the middle of a response
+    except OSError, HTTPException:  # the member may exit in the middle of a response
         return None
 
 

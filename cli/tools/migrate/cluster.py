@@ -6,7 +6,7 @@ import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
@@ -21,9 +21,6 @@ from ....protos.rpc import Rpc
 from ...exits import Failure, failure_reason
 from ...session import Session
 from ...verbs.each_member import config_for
-
-Request = TypeVar("Request", bound=Message)
-Reply = TypeVar("Reply", bound=Message)
 
 _SETTLING: Final = "etcd accepts membership changes only after all members are connected for 5 s"
 _LIST: Final = pb.MemberListRequest(linearizable=True)
@@ -153,7 +150,7 @@ class Cluster:
         voters = (member for member in self.members if member.name and not member.isLearner)
         return sorted(voters, key=lambda member: member.name)
 
-    def send(
+    def send[Request: Message, Reply: Message](
         self,
         member: pb.Member,
         rpc: Rpc[Request, Reply],
@@ -186,7 +183,7 @@ class Cluster:
             reason = f"{member.name} advertises {url}, but another {other} responds there"
         raise NotYet(reason)
 
-    def _send_to_all(
+    def _send_to_all[Request: Message, Reply: Message](
         self,
         members: Sequence[pb.Member],
         rpc: Rpc[Request, Reply],

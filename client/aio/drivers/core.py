@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, Self
 
 from ....base.ordered_set import OrderedSet
 from ....protos.rpc import Rpc
@@ -26,9 +26,6 @@ if TYPE_CHECKING:
     from ...core.claim_checks import ClaimChecks
     from ...streams.stream import StreamMachine
     from .pump import AsyncPump
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
@@ -53,7 +50,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         runtime = AsyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
 
-    def execute(
+    def execute[**P, T](
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
@@ -66,7 +63,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             raise_as_misuse(error)
         return self.runtime.run(flow)
 
-    def run_operation(
+    def run_operation[**P, T](
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
@@ -75,7 +72,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         """Start one step of a recipe, whose arguments are valid, and return its coroutine."""
         return self.run(operation(self.caller, *args, **kwargs))
 
-    async def iterate(
+    async def iterate[**P, T](
         self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
     ) -> AsyncIterator[T]:
         """Run the operations of a series in turn, and yield their results."""

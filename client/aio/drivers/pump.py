@@ -16,11 +16,11 @@ from ...runtime.callbacks import call_back
 from ...runtime.flow import AttemptFailed, Metadata
 from ...streams.attempt import StreamAttempt
 from ...streams.pump import Pump
-from ...streams.stream import Actions, Notify, Q, R, StreamMachine
+from ...streams.stream import Actions, Notify, StreamMachine
 from .runtime import AsyncRuntime
 
 
-class AsyncPump(Pump[Q, R]):
+class AsyncPump[Q, R](Pump[Q, R]):
     """Runs one stream machine with tasks of one event loop."""
 
     def __init__(

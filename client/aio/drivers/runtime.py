@@ -7,7 +7,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from ....base import environment
 from ...channel.channel import Channel
@@ -38,8 +38,6 @@ from ...runtime.flow import (
 from ...runtime.shared_work import Latch
 from ...transport.selection import select_transport
 from .transports import make_transport
-
-T = TypeVar("T")
 
 ANOTHER_LOOP = "this AsyncClient was first used on another event loop; each loop needs its own"
 
@@ -103,7 +101,7 @@ class AsyncRuntime:
 
     # Flows
 
-    async def run(self, flow: Flow[T]) -> T:
+    async def run[T](self, flow: Flow[T]) -> T:
         """Run a flow, and return its result."""
         try:
             if self._loop is None or self._loop is not asyncio._get_running_loop():
@@ -173,7 +171,7 @@ class AsyncRuntime:
                 reject_step(step)
         return None
 
-    async def _ask(self, blocking: Awaitable[T]) -> T:
+    async def _ask[T](self, blocking: Awaitable[T]) -> T:
         """Await a blocking function. It cannot be interrupted, so closing does not wait for it."""
         task = asyncio.current_task()
         self._asking.add(task)
@@ -184,7 +182,7 @@ class AsyncRuntime:
 
     # Background work
 
-    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
+    def spawn[T](self, flow: Flow[T], then: Callable[[T], None]) -> None:
         """Run a flow in a separate task, and call ``then`` with its result."""
 
         async def run() -> None:

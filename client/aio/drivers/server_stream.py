@@ -5,14 +5,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Callable
 
-from ....protos.rpc import Reply, Request, Rpc
+from google.protobuf.message import Message
+
+from ....protos.rpc import Rpc
 from ...arguments import Duration
-from ...runtime.flow import AttemptFailed, T
+from ...runtime.flow import AttemptFailed
 from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
 from .core import AsyncCore
 
 
-async def responses(
+async def responses[Request: Message, Reply: Message, T](
     core: AsyncCore,
     rpc: Rpc[Request, Reply],
     request: Request,

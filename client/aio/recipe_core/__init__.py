@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from contextvars import Context
-from typing import Concatenate, ParamSpec, Protocol, Self, TypeVar, cast
+from typing import Concatenate, Protocol, Self, cast
 
 from ...arguments import Duration
 from ...core.shared_state import SharedState
@@ -26,9 +26,6 @@ from ...streams.release import Backlog
 from ...telemetry.observer import Observer
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class CallSettings(Protocol):
@@ -57,7 +54,7 @@ class AsyncRecipeCore(Protocol):
 
     @property
     def caller(self) -> CallSettings: ...
-    def run_operation(
+    def run_operation[**P, T](
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
@@ -66,7 +63,7 @@ class AsyncRecipeCore(Protocol):
         """Run one step of a recipe. The blocking client rejects a re-entrant call."""
         ...
 
-    def execute(
+    def execute[**P, T](
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,

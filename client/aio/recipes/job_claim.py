@@ -85,7 +85,7 @@ class AsyncJobClaim:
                 await self._withdraw_last()  # otherwise it could hold a second job unknowingly
                 lease = await self._renew_lease()
                 await AsyncJobSearch(self._core, self._keys, lease.id, self._claim).run(deadline)
-            except (Compacted, HistoryLost):
+            except Compacted, HistoryLost:
                 pass  # read again
             except EtcdError as error:
                 is_own = self._dedicated_ttl is not None and isinstance(error, LeaseNotFound)
@@ -135,7 +135,7 @@ class AsyncJobClaim:
         self._set_pending(bid)
         try:
             response = await self._commit(bid.txn())
-        except (NotSent, Refused):
+        except NotSent, Refused:
             self._set_pending(None)
             raise
         except NoSpace as error:
@@ -252,7 +252,7 @@ class AsyncJobClaim:
         except BaseException as error:
             try:
                 core.backlog.add(partial(self._release_in_background, candidates))
-            except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
+            except ClientClosed, RuntimeError:  # the event loop is closed, or no thread can start
                 await self._end_lease()  # stay registered, so that close() can still commit it
             if not isinstance(error, EtcdError):
                 raise

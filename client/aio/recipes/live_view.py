@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from operator import attrgetter
 from types import MappingProxyType, TracebackType
-from typing import Any, Final, Generic, Self, TypeVar
+from typing import Any, Final, Self
 from weakref import WeakKeyDictionary
 
 from ...arguments import Duration, in_seconds, wait_seconds
@@ -37,16 +37,13 @@ from ..recipe_core.watches import has_reliable_progress, watch_after
 from ..watch import AsyncWatch
 from .watch_loop import AsyncWatchLoop, follow_resets
 
-V = TypeVar("V")
-T = TypeVar("T")
-
 FIRST_BACKOFF_SECONDS: Final = 0.5
 """Jittered, because thousands of caches lose their watch at once when a cluster is restored."""
 CHECK_INTERVAL_SECONDS: Final = 600.0
 """etcd's default interval between progress notifications, each of which makes a cache check."""
 
 
-class AsyncLiveView(Mapping[TextKey, V]):
+class AsyncLiveView[V](Mapping[TextKey, V]):
     """A read-only mapping of the keys under a prefix, kept up to date by a watch.
 
     Any number of readers may share it. A lookup is as fast as in a dict and never blocks. While no
@@ -272,7 +269,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         return seconds
 
     @shielded
-    async def wait_for(
+    async def wait_for[T](
         self, condition: Callable[[Mapping[TextKey, V]], T], *, timeout: Duration | None = None
     ) -> T:
         """Wait until a condition on the cache is true.
@@ -523,7 +520,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
             raise WaitTimedOut(f"timed out waiting for {self!r}")
 
 
-class AsyncChanges(Generic[V]):
+class AsyncChanges[V]:
     """One consumer's iterator over the changes of a watch cache, returned by ``changes()``."""
 
     def __init__(self, view: AsyncLiveView[V]) -> None:

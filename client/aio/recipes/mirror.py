@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from ...keys import KeyLike, to_bytes
 from ...recipes.mirroring.contents import MirroredKeys
@@ -14,11 +14,8 @@ from ...results import KeyValue
 from ..recipe_core import AsyncRecipeCore
 from .live_view import AsyncLiveView
 
-V = TypeVar("V")
-T = TypeVar("T")
 
-
-class AsyncMirror(AsyncLiveView[V]):
+class AsyncMirror[V](AsyncLiveView[V]):
     """A read-only mapping of the keys under a prefix, kept up to date by a watch.
 
     Create it with :meth:`AsyncClient.mirror` and use it in ``async with``. The mapping's keys are
@@ -38,7 +35,7 @@ class AsyncMirror(AsyncLiveView[V]):
         @overload
         def get(self, key: str | bytes, /) -> V | None: ...
         @overload
-        def get(self, key: str | bytes, /, default: V | T) -> V | T: ...
+        def get[T](self, key: str | bytes, /, default: V | T) -> V | T: ...
         def get(self, key: str | bytes, /, default: Any = None) -> Any: ...
 
     @property
@@ -59,6 +56,6 @@ class AsyncMirror(AsyncLiveView[V]):
         return found
 
 
-def new_mirror(core: AsyncRecipeCore, prefix: KeyLike, values: As[V]) -> AsyncMirror[V]:
+def new_mirror[V](core: AsyncRecipeCore, prefix: KeyLike, values: As[V]) -> AsyncMirror[V]:
     """Implement :meth:`AsyncClient.mirror`."""
     return AsyncMirror(core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values)))

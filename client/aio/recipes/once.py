@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from ....base import environment
 from ...arguments import Ttl
@@ -24,8 +24,6 @@ from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.leases import leases_of
 from ..release import back_off
 from ..term import AsyncTerm
-
-T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 1.0
@@ -87,7 +85,7 @@ async def _record(core: AsyncRecipeCore, task: Task, own_name: bytes) -> None:
     await kv_of(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-async def _retry_in_outage(
+async def _retry_in_outage[T](
     core: AsyncRecipeCore, what: str, request: Callable[[], Awaitable[T]]
 ) -> T:
     """Send a request, and retry it indefinitely during an outage or an alarm."""

@@ -518,7 +518,7 @@ def _name(author: str | None) -> str:
         return author
     try:
         return environment.current().username()
-    except (KeyError, OSError):  # a container without a user database
+    except KeyError, OSError:  # a container without a user database
         return "unknown"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 from ....base import environment
 from ...arguments import INT64_MIN, Duration, Ttl, whole_number
@@ -25,9 +25,6 @@ from ...runtime.async_waiting import call, can_wait, check_callback, sleep
 from ..kv import AsyncKV
 from ..recipe_core import AsyncRecipeCore, core_of, kv_of
 from .turns import Addition, AsyncTurn
-
-T = TypeVar("T")
-New = TypeVar("New", bound=KeyLike | None)
 
 SLOW_FUNCTION_SECONDS: Final = 0.01
 """A function that takes longer than this, apart from its reads, keeps no other caller waiting."""
@@ -97,7 +94,7 @@ class AsyncTransaction:
         self._attempt.delete(key)
 
 
-async def transact(
+async def transact[T](
     kv: AsyncKV,
     function: Callable[[AsyncTransaction], Awaitable[T]],
     isolation: Isolation,
@@ -110,7 +107,7 @@ async def transact(
     return await _transact(kv, function, isolation, retry, timeout)
 
 
-async def _transact(
+async def _transact[T](
     kv: AsyncKV,
     function: Callable[[AsyncTransaction], Awaitable[T]],
     isolation: Isolation,
@@ -185,7 +182,7 @@ async def _back_off(
     return StmAttempt(isolation) if delay or prefilled is None else prefilled
 
 
-async def update(
+async def update[New: KeyLike | None](
     kv: AsyncKV,
     key: KeyLike,
     function: Callable[[bytes | None], New],
@@ -244,7 +241,9 @@ class _UpdateWithTtl:
         self._was_attached = False
         """Whether the last read found the key on that lease, as after a repeated commit."""
 
-    async def run(self, function: Callable[[bytes | None], New], retry: Retry) -> New:
+    async def run[New: KeyLike | None](
+        self, function: Callable[[bytes | None], New], retry: Retry
+    ) -> New:
         try:
             new = await self._commit(function, retry)
         except Exception as error:
@@ -256,7 +255,9 @@ class _UpdateWithTtl:
             await self._revoke()
         return new
 
-    async def _commit(self, function: Callable[[bytes | None], New], retry: Retry) -> New:
+    async def _commit[New: KeyLike | None](
+        self, function: Callable[[bytes | None], New], retry: Retry
+    ) -> New:
         kv, caller, attempts = self._kv, core_of(self._kv).caller, 1
 
         async def change(transaction: AsyncTransaction) -> New:

@@ -406,7 +406,7 @@ class AsyncTurn:
         attempt.amend(key, next(reversed(merged.passengers.values())))
         try:
             self._core.in_background(partial(self._send, merged, attempt, copy_context()))
-        except (RuntimeError, ClientClosed):  # no thread can start, so each call commits alone
+        except RuntimeError, ClientClosed:  # no thread can start, so each call commits alone
             self._settle(merged, None)
             attempt.amend(key, own)
             return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Awaitable, Callable
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from ....base import environment
 from ...endpoints import active_isolation
@@ -15,8 +15,6 @@ from ...runtime.async_background import Background, Work
 from ...runtime.async_waiting import Condition, sleep
 from ...runtime.clock import monotonic
 from ..recipe_core import AsyncRecipeCore
-
-T = TypeVar("T")
 
 MAX_BACKOFF_SECONDS: Final = 10.0
 
@@ -123,7 +121,7 @@ class AsyncWatchLoop:
             self._is_woken, self._is_idle = True, False
             self.condition.notify_all()
 
-    async def until(self, predicate: Callable[[], T], deadline: float = math.inf) -> T:
+    async def until[T](self, predicate: Callable[[], T], deadline: float = math.inf) -> T:
         """Wait until ``predicate()`` is true, the deadline passes or the loop ends.
 
         The predicate is called with :attr:`condition` held, immediately and after every

@@ -14,7 +14,7 @@ from ....protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_KEEP_ALIVE, WATCH_WAT
 from ...error_handler.classification import has_lost_route, is_unanswered
 from ...runtime import events
 from ...runtime.dispatcher import Dispatcher
-from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Step, T, with_metadata, wrap_steps
+from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Step, with_metadata, wrap_steps
 from ...server_profile import Profile
 from ..failure_reason import cause
 from ..history import History
@@ -79,7 +79,7 @@ class Checks:
         self._last_seconds = 0.0
         self._asked_if_proxy: set[str] = set()
 
-    def start(
+    def start[T](
         self,
         check: Callable[[Requests], Flow[T]],
         subchannel: Subchannel,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from oslo_utils.netutils import SplitResult
 from tooz import ToozError, utils
@@ -27,8 +27,6 @@ from .groups import Group, group_ids
 from .lock import PinwheelLock
 from .options import Options
 from .session import CoordinatorSession
-
-T = TypeVar("T")
 
 
 class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWithExecutor):
@@ -107,14 +105,14 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
             raise ToozError("the coordinator is not started")
         return session
 
-    def _submit(self, call: Callable[[CoordinatorSession], T]) -> CoordAsyncResult[T]:
+    def _submit[T](self, call: Callable[[CoordinatorSession], T]) -> CoordAsyncResult[T]:
         @tooz_errors()
         def run() -> T:
             return call(self._running())
 
         return CoordinatorResult(self._executor.submit(run))
 
-    def _submit_for(self, group_id: bytes, call: Callable[[Group], T]) -> CoordAsyncResult[T]:
+    def _submit_for[T](self, group_id: bytes, call: Callable[[Group], T]) -> CoordAsyncResult[T]:
         return self._submit(lambda session: call(Group(session.etcd, _bytes(group_id))))
 
     # Groups

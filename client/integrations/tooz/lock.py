@@ -88,7 +88,7 @@ class PinwheelLock(locking.Lock):
                 self._holds.append(self._hold(bool(shared), deadline))
             except WaitTimedOut:
                 return False
-            except (ClaimLost, LeaseNotFound):
+            except ClaimLost, LeaseNotFound:
                 continue  # The claim was lost in an outage, so queue again.
             return True
 
@@ -135,7 +135,7 @@ class PinwheelLock(locking.Lock):
         """
         try:
             self._holds.remove(hold := self._own_holds()[0])
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             return False
         with hold.exit_stack:
             return hold.is_held()

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable
 from contextlib import suppress
 from threading import RLock
-from typing import Final, TypeVar
+from typing import Final
 
 from tooz.coordination import GroupNotCreated, MemberAlreadyExist
 
@@ -17,8 +17,6 @@ from ...streams.release import RELEASE_SECONDS
 from ...sync.client import Client
 from .groups import Group
 from .options import Options
-
-T = TypeVar("T")
 
 LEADERS: Final = b"tooz/leaders/"
 
@@ -65,7 +63,7 @@ class CoordinatorSession:
         if self._to_rejoin:  # An outage interrupted an earlier rejoin.
             self._rejoin()
 
-    def _with_lease(self, call: Callable[[int], T]) -> T:
+    def _with_lease[T](self, call: Callable[[int], T]) -> T:
         """Call with the lease ID, and retry with a new lease if the current one has expired."""
         lease_id = self._lease_id
         try:

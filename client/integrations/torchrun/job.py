@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from urllib.parse import quote
 
 from ...errors import Compacted, InvalidArgument, WaitTimedOut
@@ -15,8 +15,6 @@ from ...runtime.clock import monotonic
 from ...sync.client import Client
 from .job_lease import JobLease
 from .options import Options
-
-New = TypeVar("New", bound=bytes | None)
 
 
 class State(NamedTuple):
@@ -87,7 +85,7 @@ class Job:
         new = self._update(key, lambda old: desired if (old or b"") == expected else old)
         return expected if new is None else new
 
-    def _update(self, key: str, change: Callable[[bytes | None], New]) -> New:
+    def _update[New: bytes | None](self, key: str, change: Callable[[bytes | None], New]) -> New:
         return self._lease.write(
             lambda lease_id: self._etcd.update(self._store + key, change, lease=lease_id)
         )

@@ -6,14 +6,11 @@ from collections.abc import Callable
 from contextlib import suppress
 from hashlib import sha256
 from threading import Lock
-from typing import TypeVar
 
 from ...errors import ConnectionLost, LeaseExists, LeaseNotFound, TimedOut, Unavailable
 from ...runtime.clock import monotonic
 from ...sync.client import Client
 from ...sync.lease import Lease
-
-T = TypeVar("T")
 
 
 class JobLease:
@@ -32,7 +29,7 @@ class JobLease:
         self._mutex = Lock()
         self._keep_alive: Lease | None = None
 
-    def write(self, call: Callable[[int], T]) -> T:
+    def write[T](self, call: Callable[[int], T]) -> T:
         """Run a write with the lease ID, granting the lease first if necessary."""
         with self._mutex:
             if self._keep_alive is None or self._keep_alive.lost:

@@ -117,7 +117,7 @@ class _Variables(DotEnvSettingsSource):
         has_field = isinstance(field, FieldInfo)  # None for the values of a dict
         try:
             decoded = super().decode_complex_value(field_name, field, value)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             if has_field and not self._field_is_complex(field)[0] and not is_reference(value):
                 raise  # An AliasPath would find nothing in the text, and use the default.
             return value

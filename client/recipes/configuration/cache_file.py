@@ -46,7 +46,7 @@ class ReleaseCacheFile:
     def _owner(self) -> str:
         try:
             return str(read_cache_file(self.path)[_LAYERS][-1])
-        except (OSError, ValueError, TypeError, LookupError, RecursionError):
+        except OSError, ValueError, TypeError, LookupError, RecursionError:
             return ""
 
     def read(self, layers: Sequence[Layer]) -> tuple[Releases, str] | None:

@@ -53,7 +53,7 @@ def values_of_typed_dict(value: Any, path: str = "") -> Any:
         return value  # a release can store it
     try:
         dumped = _as_json(TypeAdapter(type(value)), value)
-    except (PydanticUserError, TypeError, ValueError):
+    except PydanticUserError, TypeError, ValueError:
         _reject(path, f"is a {type(value).__name__}, which cannot be serialized as JSON")
     return _corrected(value, dumped, path)
 

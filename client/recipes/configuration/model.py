@@ -9,14 +9,12 @@ import re
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from functools import reduce
-from typing import Any, Final, TypeAlias, TypeVar, cast, get_origin
+from typing import Any, Final, TypeAlias, cast, get_origin
 
 from ...errors import InvalidArgument, SettingsError
 from ..mirroring.decoding import adapter, is_typed_dict
 from .dotted_names import name_with_dots
 from .values import Section, below, is_reference
-
-M = TypeVar("M")
 
 Values: TypeAlias = Mapping[str, Any] | object
 """The settings to publish: a mapping, or an instance of the model."""
@@ -40,7 +38,7 @@ def model_adapter(model: type[Any]) -> Any:
     return adapter(model)
 
 
-def checker(model: type[M]) -> Callable[[Mapping[str, Any]], M]:
+def checker[M](model: type[M]) -> Callable[[Mapping[str, Any]], M]:
     """Return a function that builds a model instance from values, or raises SettingsError.
 
     ``model`` is a pydantic model, a dataclass, a TypedDict, or ``Section`` to accept any values.
@@ -143,7 +141,7 @@ def _has(values: Any, path: Iterable[str | int]) -> bool:
     for name in path:
         try:
             values = values[name]
-        except (LookupError, TypeError):
+        except LookupError, TypeError:
             return False
     return True
 

@@ -144,7 +144,7 @@ class Release:
             )
             ended = tuple(Canary.from_fields(each) for each in fields.get("ended_trials", ()))
             return cls(number, values, author, time, comment, ended)
-        except (TooDeep, RecursionError):
+        except TooDeep, RecursionError:
             problem = TooDeep(MAX_READABLE_DEPTH)
             raise SettingsError(f"release {number} cannot be read: {problem}") from None
         except _MALFORMED as error:

@@ -26,6 +26,7 @@ class Section(Mapping[str, Any]):
     """
 
     __slots__ = ("_values",)
+    _values: dict[str, Any]
 
     def __init__(self, values: Mapping[str, Any]) -> None:
         object.__setattr__(self, "_values", {key: frozen(value) for key, value in values.items()})

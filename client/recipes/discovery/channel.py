@@ -18,7 +18,7 @@ import random
 import socket
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, Final, Generic, NamedTuple, TypeAlias, TypeVar
+from typing import Any, Final, NamedTuple, TypeAlias
 from urllib.parse import unquote
 from weakref import WeakKeyDictionary
 
@@ -29,8 +29,6 @@ from ....base import environment
 from ...arguments import is_text
 from ...errors import InvalidArgument, NoInstances
 from .instance import Instance
-
-C = TypeVar("C")
 
 Address: TypeAlias = tuple[str, int]
 Resolve: TypeAlias = Callable[[str, int], list[Address]]
@@ -72,7 +70,7 @@ def resolve(host: str, port: int) -> list[Address]:
     """Return the IP addresses of a host, or an empty list if the lookup fails."""
     try:
         found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    except (OSError, ValueError):  # ValueError: not a valid host name, such as a..b
+    except OSError, ValueError:  # ValueError: not a valid host name, such as a..b
         return []
     return [(str(address[0]), int(address[1])) for *_, address in found]
 
@@ -116,7 +114,7 @@ class ServiceConfig(NamedTuple):
             used = {name for method in methods for name, value in method.items() if value}
             has_retries = any("retryPolicy" in each or "hedgingPolicy" in each for each in methods)
             spans_instances = has_retries or policy.lower() != "round_robin"
-        except (ValueError, TypeError, AttributeError):  # gRPC reports what is wrong with it
+        except ValueError, TypeError, AttributeError:  # gRPC reports what is wrong with it
             return cls(spans_instances=True)
         return cls(spans_instances, "timeout" in used, "waitForReady" in used)
 
@@ -187,7 +185,7 @@ class NoInstancesToCall(NoInstances, grpc.RpcError):
         return str(self)
 
 
-class ChannelUse(Generic[C]):
+class ChannelUse[C]:
     """A channel and its number of in-flight calls."""
 
     def __init__(self, channel: C, target: Target) -> None:
@@ -214,7 +212,7 @@ class Arguments(NamedTuple):
         return Arguments(args, {**kwargs, name: value})
 
 
-class PresentChannels(Generic[C]):
+class PresentChannels[C]:
     """The channels that take new calls. A retired channel is closed when its last call ends.
 
     ``state`` must return a channel's connectivity. If its second argument is true, it must also
@@ -394,7 +392,7 @@ class PresentChannels(Generic[C]):
                 self._close(channel)
 
 
-class CallRoute(Generic[C]):
+class CallRoute[C]:
     """The channel of one call, from the start of the call until :meth:`end`.
 
     A call is *movable* if the driver can start it again on another channel at any time.
@@ -450,7 +448,7 @@ class CallRoute(Generic[C]):
         earlier = self.use
         try:
             self.use, self.is_direct = self._present.begin()
-        except (NoInstances, InvalidArgument):
+        except NoInstances, InvalidArgument:
             return False
         self._present.end(earlier)
         return True
@@ -459,7 +457,7 @@ class CallRoute(Generic[C]):
         self._present.end(self.use)
 
 
-class ServiceMethod(Generic[C]):
+class ServiceMethod[C]:
     """An RPC method that is created lazily on each underlying channel."""
 
     def __init__(

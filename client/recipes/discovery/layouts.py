@@ -320,7 +320,7 @@ def _weight(value: Any, scale: int = 1) -> float:
     """
     try:
         number = math.nan if isinstance(value, bool) else float(value) / scale
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return 1
     if not abs(number) < WEIGHT_LIMIT:
         return 1

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from typing import Generic, Literal, TypeAlias, TypeVar
-
-V = TypeVar("V")
+from typing import Literal, TypeAlias
 
 ChangeKind: TypeAlias = Literal["created", "changed", "deleted"]
 
 
 @dataclass(frozen=True, slots=True)
-class Change(Generic[V]):
+class Change[V]:
     """The creation, update or deletion of a key.
 
     Args:
@@ -44,7 +42,7 @@ class Change(Generic[V]):
         return replace(later, kind=kind, previous=self.previous)
 
 
-class PendingChanges(Generic[V]):
+class PendingChanges[V]:
     """One reader's unread changes, at most one per key.
 
     Coalescing bounds a slow reader's memory by the size of the mapping, and skips outdated values.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from ...keys import text_of
 from ...results import KeyValue
@@ -12,10 +12,8 @@ from ...streams.watch import EventType, WatchBatch
 from .changes import Change, ChangeKind
 from .key_dict import KeyDict
 
-V = TypeVar("V")
 
-
-class Contents(Protocol[V]):
+class Contents[V](Protocol):
     """A mapping built from a range read and a watch. Each method returns the resulting changes."""
 
     values: dict[str, V]
@@ -50,7 +48,7 @@ class Contents(Protocol[V]):
         ...
 
 
-class MirroredKeys(Generic[V]):
+class MirroredKeys[V]:
     """Contents that map each key in the store to its decoded value.
 
     A decoding error affects only its own key, which is listed in ``invalid`` and keeps its last
@@ -127,5 +125,5 @@ def shown(key: bytes) -> str:
     return repr(key.decode(errors="replace"))
 
 
-def _without_none(changes: Iterable[Change[V] | None]) -> list[Change[V]]:
+def _without_none[V](changes: Iterable[Change[V] | None]) -> list[Change[V]]:
     return [change for change in changes if change is not None]

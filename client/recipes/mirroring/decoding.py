@@ -18,7 +18,7 @@ As: TypeAlias = type[V] | Callable[[bytes], V]
 generic such as ``list[int]``, stored as JSON; or a function of bytes, such as ``json.loads``."""
 
 
-def decoder(wanted: As[V]) -> Callable[[bytes], V]:
+def decoder[V](wanted: As[V]) -> Callable[[bytes], V]:
     """Return the function that decodes bytes to the given target. Raises InvalidArgument."""
     if wanted is bytes:
         return cast("Callable[[bytes], V]", bytes)
@@ -37,7 +37,7 @@ def decoder(wanted: As[V]) -> Callable[[bytes], V]:
     return cast("Callable[[bytes], V]", plain_function("values", wanted))
 
 
-def _of_type(wanted: type[V], data: bytes) -> V:
+def _of_type[V](wanted: type[V], data: bytes) -> V:
     value = load_json(data)
     if not isinstance(value, wanted):
         raise ValueError(f"value must be a JSON {wanted.__name__}; got {type(value).__name__}")

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import ItemsView, Iterator, KeysView
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias
 
 from ...keys import text_of
-
-V = TypeVar("V")
 
 TextKey: TypeAlias = str | Any
 """The key type of a mapping that yields strings, and whose lookups also accept bytes.
@@ -16,7 +14,7 @@ TextKey: TypeAlias = str | Any
 """
 
 
-class KeyDict(dict[str, V]):
+class KeyDict[V](dict[str, V]):
     """A dict with ``str`` keys, whose lookups also accept the bytes in results and events.
 
     ``copy()`` returns a plain dict, because applications reach it through a mapping proxy.
@@ -58,7 +56,7 @@ class _Keys(KeysView[str]):
         return repr(dict.keys(self._mapping))
 
 
-class _Items(ItemsView[str, V]):
+class _Items[V](ItemsView[str, V]):
     """The items of a KeyDict."""
 
     __slots__ = ()

@@ -103,7 +103,7 @@ class MirrorProgress:
                 None if witness is None else (bytes_of(witness[0]), _int64(witness[1])),
                 _int64(fields.get("term", 0)),
             )
-        except (ValueError, KeyError, TypeError, AttributeError, IndexError):
+        except ValueError, KeyError, TypeError, AttributeError, IndexError:
             return None
 
     @staticmethod

@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from math import inf
 from sys import is_finalizing
-from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, Final, Self
 
 from ....base.ordered_set import OrderedSet
 from ....protos.rpc import Rpc
@@ -35,9 +35,6 @@ if TYPE_CHECKING:
     from ...core.claim_checks import ClaimChecks
     from ...streams.stream import StreamMachine
     from .pump import SyncPump
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class SyncCore(ClientCore["SyncPump[Any, Any]"]):
@@ -68,7 +65,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         runtime = SyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
 
-    def execute(
+    def execute[**P, T](
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
@@ -85,7 +82,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             raise_as_misuse(error)
         return self.runtime.run(flow)
 
-    def run_operation(
+    def run_operation[**P, T](
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
@@ -97,7 +94,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """
         return self.run(operation(self.caller, *args, **kwargs))
 
-    def iterate(
+    def iterate[**P, T](
         self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
     ) -> Iterator[T]:
         """Run the operations of a series in turn, and yield their results."""

@@ -25,11 +25,11 @@ from ...runtime.timers import Timers
 from ...runtime.waiting import Condition
 from ...streams.attempt import StreamAttempt
 from ...streams.pump import Pump
-from ...streams.stream import Actions, Q, R, StreamMachine
+from ...streams.stream import Actions, StreamMachine
 from .runtime import SyncRuntime
 
 
-class SyncPump(Pump[Q, R]):
+class SyncPump[Q, R](Pump[Q, R]):
     """Runs one stream machine with threads; any thread may call it."""
 
     def __init__(

@@ -8,7 +8,7 @@ import threading
 import weakref
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from ....base import environment
 from ....base.ordered_set import OrderedSet
@@ -51,8 +51,6 @@ from ...runtime.waiting import Event, await_latch
 from ...runtime.workers import Workers
 from ...transport.selection import select_transport
 from .transports import make_transport
-
-T = TypeVar("T")
 
 EXIT_SECONDS = 1.0
 """The time that the interpreter waits for an exiting thread."""
@@ -114,11 +112,11 @@ class SyncRuntime:
 
     # Flows
 
-    def run(self, flow: Flow[T]) -> T:
+    def run[T](self, flow: Flow[T]) -> T:
         """Run a flow, and return its result."""
         return run_shielded(lambda: self._run(flow), None)  # cheaper than the decorator
 
-    def _run(self, flow: Flow[T]) -> T:
+    def _run[T](self, flow: Flow[T]) -> T:
         if not self._begun:
             self.begin()
         elif environment.simulations or self.environment.is_simulated:
@@ -130,7 +128,9 @@ class SyncRuntime:
             partial(self._drive, flow), self._execute, shield, self.run_on_worker
         )
 
-    def run_on_worker(self, work: Callable[[], T], undo: Callable[[], object] | None = None) -> T:
+    def run_on_worker[T](
+        self, work: Callable[[], T], undo: Callable[[], object] | None = None
+    ) -> T:
         """Run the main thread's work on a worker; see :func:`.handover.run_on_worker`."""
 
         def stand_in() -> T:
@@ -142,7 +142,7 @@ class SyncRuntime:
 
         return run_on_worker(self._workers, stand_in, undo)
 
-    def _drive(self, flow: Flow[T], execute: Execute, resumed: Resume | None = None) -> T:
+    def _drive[T](self, flow: Flow[T], execute: Execute, resumed: Resume | None = None) -> T:
         try:
             try:
                 step = resumed or next(flow)
@@ -221,7 +221,7 @@ class SyncRuntime:
 
     # Background work
 
-    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
+    def spawn[T](self, flow: Flow[T], then: Callable[[T], None]) -> None:
         """Run a flow on a separate thread, and call ``then`` with its result.
 
         The thread skips :meth:`begin`, which may still be running and raises if the client has
@@ -229,7 +229,7 @@ class SyncRuntime:
         """
         self.in_background(lambda: then(self._drive(flow, self._execute)))
 
-    def spawn_on(self, workers: Workers, flow: Flow[T], then: Callable[[T], None]) -> None:
+    def spawn_on[T](self, workers: Workers, flow: Flow[T], then: Callable[[T], None]) -> None:
         """Run a flow like :meth:`spawn`, on a pool."""
         workers.enqueue(lambda: then(self._drive(flow, self._execute)))
 

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 
-from ....protos.rpc import Reply, Request, Rpc
+from google.protobuf.message import Message
+
+from ....protos.rpc import Rpc
 from ...arguments import Duration
 from ...runtime.daemon import Timer
-from ...runtime.flow import AttemptFailed, T
+from ...runtime.flow import AttemptFailed
 from ...runtime.interrupts import ShieldedGenerator
 from ...runtime.threads import wait_seconds
 from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
 from .core import SyncCore
 
 
-def responses(
+def responses[Request: Message, Reply: Message, T](
     core: SyncCore,
     rpc: Rpc[Request, Reply],
     request: Request,
@@ -27,7 +29,7 @@ def responses(
     return ShieldedGenerator(steps, core.runtime.environment)
 
 
-def _responses(
+def _responses[Request: Message, Reply: Message, T](
     core: SyncCore,
     rpc: Rpc[Request, Reply],
     request: Request,

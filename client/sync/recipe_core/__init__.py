@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextvars import Context
-from typing import Concatenate, ParamSpec, Protocol, Self, TypeVar, cast
+from typing import Concatenate, Protocol, Self, cast
 
 from ...arguments import Duration
 from ...core.shared_state import SharedState
@@ -27,9 +27,6 @@ from ...streams.release import Backlog
 from ...telemetry.observer import Observer
 from ..drivers.core import SyncCore
 from ..kv import KV
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class CallSettings(Protocol):
@@ -58,7 +55,7 @@ class RecipeCore(Protocol):
 
     @property
     def caller(self) -> CallSettings: ...
-    def run_operation(
+    def run_operation[**P, T](
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,
@@ -67,7 +64,7 @@ class RecipeCore(Protocol):
         """Run one step of a recipe. The blocking client rejects a re-entrant call."""
         ...
 
-    def execute(
+    def execute[**P, T](
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
         *args: P.args,

@@ -63,9 +63,9 @@ class Waiter:
             raise timed_out()  # a last read would only run into the outage
         try:
             step()
-        except (ClaimLost, ClientClosed, WaitTimedOut):
+        except ClaimLost, ClientClosed, WaitTimedOut:
             raise
-        except (Compacted, HistoryLost):
+        except Compacted, HistoryLost:
             self._watches.clear()
         except Exception as error:  # an interceptor may raise anything
             if not (waits_out(error, f"barrier {text_of(self._name)}") or self._is_waiting):

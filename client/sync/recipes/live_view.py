@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import partial
 from operator import attrgetter
 from types import MappingProxyType, TracebackType
-from typing import Any, Final, Generic, Self, TypeVar
+from typing import Any, Final, Self
 from weakref import WeakKeyDictionary
 
 from ...arguments import Duration, in_seconds, wait_seconds
@@ -38,16 +38,13 @@ from ..recipe_core.watches import has_reliable_progress, watch_after
 from ..watch import Watch
 from .watch_loop import WatchLoop, follow_resets
 
-V = TypeVar("V")
-T = TypeVar("T")
-
 FIRST_BACKOFF_SECONDS: Final = 0.5
 """Jittered, because thousands of caches lose their watch at once when a cluster is restored."""
 CHECK_INTERVAL_SECONDS: Final = 600.0
 """etcd's default interval between progress notifications, each of which makes a cache check."""
 
 
-class LiveView(Mapping[TextKey, V]):
+class LiveView[V](Mapping[TextKey, V]):
     """A read-only mapping of the keys under a prefix, kept up to date by a watch.
 
     Any number of readers may share it. A lookup is as fast as in a dict and never blocks. While no
@@ -273,7 +270,7 @@ class LiveView(Mapping[TextKey, V]):
         return seconds
 
     @shielded
-    def wait_for(
+    def wait_for[T](
         self, condition: Callable[[Mapping[TextKey, V]], T], *, timeout: Duration | None = None
     ) -> T:
         """Wait until a condition on the cache is true.
@@ -524,7 +521,7 @@ class LiveView(Mapping[TextKey, V]):
             raise WaitTimedOut(f"timed out waiting for {self!r}")
 
 
-class Changes(Generic[V]):
+class Changes[V]:
     """One consumer's iterator over the changes of a watch cache, returned by ``changes()``."""
 
     def __init__(self, view: LiveView[V]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from ...keys import KeyLike, to_bytes
 from ...recipes.mirroring.contents import MirroredKeys
@@ -15,11 +15,8 @@ from ...results import KeyValue
 from ..recipe_core import RecipeCore
 from .live_view import LiveView
 
-V = TypeVar("V")
-T = TypeVar("T")
 
-
-class Mirror(LiveView[V]):
+class Mirror[V](LiveView[V]):
     """A read-only mapping of the keys under a prefix, kept up to date by a watch.
 
     Create it with :meth:`Client.mirror` and use it in ``with``. The mapping's keys are
@@ -39,7 +36,7 @@ class Mirror(LiveView[V]):
         @overload
         def get(self, key: str | bytes, /) -> V | None: ...
         @overload
-        def get(self, key: str | bytes, /, default: V | T) -> V | T: ...
+        def get[T](self, key: str | bytes, /, default: V | T) -> V | T: ...
         def get(self, key: str | bytes, /, default: Any = None) -> Any: ...
 
     @property
@@ -60,7 +57,7 @@ class Mirror(LiveView[V]):
         return found
 
 
-def new_mirror(core: RecipeCore, prefix: KeyLike, values: As[V]) -> Mirror[V]:
+def new_mirror[V](core: RecipeCore, prefix: KeyLike, values: As[V]) -> Mirror[V]:
     """Implement :meth:`Client.mirror`."""
     return Mirror(core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values)))
 

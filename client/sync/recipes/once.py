@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from ....base import environment
 from ...arguments import Ttl
@@ -25,8 +25,6 @@ from ..recipe_core import RecipeCore, kv_of
 from ..recipe_core.leases import leases_of
 from ..release import back_off
 from ..term import Term
-
-T = TypeVar("T")
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 1.0
@@ -88,7 +86,7 @@ def _record(core: RecipeCore, task: Task, own_name: bytes) -> None:
     kv_of(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 
-def _retry_in_outage(core: RecipeCore, what: str, request: Callable[[], T]) -> T:
+def _retry_in_outage[T](core: RecipeCore, what: str, request: Callable[[], T]) -> T:
     """Send a request, and retry it indefinitely during an outage or an alarm."""
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:

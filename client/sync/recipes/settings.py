@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from types import MappingProxyType, TracebackType
-from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar
+from typing import Any, Final, Literal, Self, TypeAlias, TypedDict
 
 from ....base import environment
 from ...arguments import Duration, flag, in_seconds, required_seconds, wait_seconds
@@ -62,10 +62,6 @@ from .release_reader import ReleaseReader
 from .release_search import ReleaseSearch
 from .watch_loop import WatchLoop, follow_resets
 
-M = TypeVar("M")
-F = TypeVar("F", bound=Callable[[Any], object])
-T = TypeVar("T")
-
 FIRST_BACKOFF_SECONDS: Final = 0.2
 INVALID_RETRY_SECONDS: Final = 30.0
 """Retry interval for an invalid release, because the secret store may be only briefly down."""
@@ -96,7 +92,7 @@ class SettingsArguments(TypedDict, total=False):
 
 
 @dataclass(frozen=True, slots=True)
-class SettingsOptions(Generic[M]):
+class SettingsOptions[M]:
     """The validated arguments of ``settings()``."""
 
     layers: tuple[Layer, ...]
@@ -145,7 +141,7 @@ class _Secrets:
         return private_copy(self._found[name])
 
 
-class LiveSettings(Generic[M]):
+class LiveSettings[M]:
     """An application's settings, updated whenever a release is published.
 
     Create it with :meth:`Client.settings`, then use it in ``with`` or call :meth:`open`.
@@ -210,7 +206,7 @@ class LiveSettings(Generic[M]):
     def trouble(self, value: str) -> None:
         self.last_error = value
 
-    def on_change(self, path: str = "") -> Callable[[F], F]:
+    def on_change[F: Callable[[Any], object]](self, path: str = "") -> Callable[[F], F]:
         """Register a callback for changes to part of the settings. Use it as a decorator.
 
         The callback receives the new value at ``path``. The blocking client calls it on a dedicated
@@ -243,7 +239,7 @@ class LiveSettings(Generic[M]):
         return register
 
     @shielded
-    def wait_for(self, condition: Callable[[M], T], *, timeout: Duration | None = None) -> T:
+    def wait_for[T](self, condition: Callable[[M], T], *, timeout: Duration | None = None) -> T:
         """Wait until a condition on the settings is true.
 
         Args:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 from ....base import environment
 from ...arguments import INT64_MIN, Duration, Ttl, whole_number
@@ -26,9 +26,6 @@ from ...runtime.waiting import call, can_wait, check_callback, sleep
 from ..kv import KV
 from ..recipe_core import RecipeCore, core_of, kv_of
 from .turns import Addition, Turn
-
-T = TypeVar("T")
-New = TypeVar("New", bound=KeyLike | None)
 
 SLOW_FUNCTION_SECONDS: Final = 0.01
 """A function that takes longer than this, apart from its reads, keeps no other caller waiting."""
@@ -98,7 +95,7 @@ class Transaction:
         self._attempt.delete(key)
 
 
-def transact(
+def transact[T](
     kv: KV,
     function: Callable[[Transaction], T],
     isolation: Isolation,
@@ -111,7 +108,7 @@ def transact(
     return _transact(kv, function, isolation, retry, timeout)
 
 
-def _transact(
+def _transact[T](
     kv: KV,
     function: Callable[[Transaction], T],
     isolation: Isolation,
@@ -184,7 +181,7 @@ def _back_off(
     return StmAttempt(isolation) if delay or prefilled is None else prefilled
 
 
-def update(
+def update[New: KeyLike | None](
     kv: KV,
     key: KeyLike,
     function: Callable[[bytes | None], New],
@@ -243,7 +240,9 @@ class _UpdateWithTtl:
         self._was_attached = False
         """Whether the last read found the key on that lease, as after a repeated commit."""
 
-    def run(self, function: Callable[[bytes | None], New], retry: Retry) -> New:
+    def run[New: KeyLike | None](
+        self, function: Callable[[bytes | None], New], retry: Retry
+    ) -> New:
         try:
             new = self._commit(function, retry)
         except Exception as error:
@@ -255,7 +254,9 @@ class _UpdateWithTtl:
             self._revoke()
         return new
 
-    def _commit(self, function: Callable[[bytes | None], New], retry: Retry) -> New:
+    def _commit[New: KeyLike | None](
+        self, function: Callable[[bytes | None], New], retry: Retry
+    ) -> New:
         kv, caller, attempts = self._kv, core_of(self._kv).caller, 1
 
         def change(transaction: Transaction) -> New:

@@ -407,7 +407,7 @@ class Turn:
         attempt.amend(key, next(reversed(merged.passengers.values())))
         try:
             self._core.in_background(partial(self._send, merged, attempt, copy_context()))
-        except (RuntimeError, ClientClosed):  # no thread can start, so each call commits alone
+        except RuntimeError, ClientClosed:  # no thread can start, so each call commits alone
             self._settle(merged, None)
             attempt.amend(key, own)
             return None

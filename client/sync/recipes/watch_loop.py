@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from ....base import environment
 from ...endpoints import active_isolation
@@ -16,8 +16,6 @@ from ...runtime.background import Background, Work
 from ...runtime.clock import monotonic
 from ...runtime.waiting import Condition, sleep
 from ..recipe_core import RecipeCore
-
-T = TypeVar("T")
 
 MAX_BACKOFF_SECONDS: Final = 10.0
 
@@ -124,7 +122,7 @@ class WatchLoop:
             self._is_woken, self._is_idle = True, False
             self.condition.notify_all()
 
-    def until(self, predicate: Callable[[], T], deadline: float = math.inf) -> T:
+    def until[T](self, predicate: Callable[[], T], deadline: float = math.inf) -> T:
         """Wait until ``predicate()`` is true, the deadline passes or the loop ends.
 
         The predicate is called with :attr:`condition` held, immediately and after every

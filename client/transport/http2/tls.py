@@ -45,7 +45,7 @@ class Tls:
         try:
             while part := self._object.read(_READ_BYTES):
                 parts.append(part)
-        except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
+        except ssl.SSLWantReadError, ssl.SSLZeroReturnError:
             pass
         return b"".join(parts)
 

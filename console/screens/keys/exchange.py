@@ -155,7 +155,7 @@ def parse_file(file: str) -> ExportFile:
     for number, fields in enumerate([*permanent, *leased], 1):
         try:
             key, entry = _decode(fields["key"]), _entry(fields, is_leased=number > len(permanent))
-        except (ValueError, LookupError, TypeError):
+        except ValueError, LookupError, TypeError:
             raise ActionRejected(say("keys.file-entry", number)) from None
         if is_kubernetes(key, entry.value):
             raise ActionRejected(say("keys.kubernetes", name_of(key)))
@@ -176,7 +176,7 @@ def _sections(file: str) -> tuple[Sequence[Any], Sequence[Any], int]:
         raise ActionRejected(say("keys.file-encoding")) from None
     except json.JSONDecodeError as error:
         raise ActionRejected(say("keys.file-json", error.lineno, error.colno)) from None
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         raise ActionRejected(say("keys.no-export")) from None
     if not isinstance(permanent, list) or not isinstance(leased, list):
         raise ActionRejected(say("keys.no-export"))

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from heapq import nlargest
 from itertools import chain, pairwise, zip_longest
 from math import inf
-from typing import Final, TypeVar
+from typing import Final
 
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Pointer
@@ -22,8 +22,6 @@ from ...sources.recent_events import SERVICES, Departures, LatestDeletions, Rele
 from ...sources.versions import Versions
 from ...timeline import Position
 from ...view_context import ViewContext
-
-T = TypeVar("T")
 
 MAX_EVENTS: Final = 3
 MAX_DELETIONS: Final = 2_000
@@ -148,7 +146,7 @@ def _expired_instance(key: bytes, value: bytes) -> tuple[str, str]:
     service = "/".join(name.split("/")[1:-2])
     try:
         read = layout.read(service, name, value)
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return service, ""
     return service, read[0].id if read and not read[1] else ""
 
@@ -164,7 +162,7 @@ def deleted_prefixes(history: Versions, notes: Notes) -> Iterator[Event]:
         yield _event(revision, notes, text, "keys", prefix, link_revision=revision - 1)
 
 
-def _batches(changes: Iterable[tuple[int, T]]) -> Iterator[Sequence[tuple[int, T]]]:
+def _batches[T](changes: Iterable[tuple[int, T]]) -> Iterator[Sequence[tuple[int, T]]]:
     """Group nearby changes, because one command may span many transactions."""
     batch: list[tuple[int, T]] = []
     for change in sorted(changes, key=lambda each: each[0]):

@@ -6,13 +6,11 @@ import asyncio
 import threading
 from collections.abc import Awaitable, Callable, Mapping
 from functools import wraps
-from typing import Any, Final, ParamSpec, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 from ...screen import ActionRejected
 from ...sentences import Sentence, say
 
-P = ParamSpec("P")
-T = TypeVar("T")
 Result: TypeAlias = Awaitable[Mapping[str, Any]]
 
 MAX_WORKERS: Final = 3
@@ -28,7 +26,7 @@ class FieldRejected(ActionRejected):
         self.field = field
 
 
-def reporting_problems(preview: Callable[P, Result]) -> Callable[P, Result]:
+def reporting_problems[**P](preview: Callable[P, Result]) -> Callable[P, Result]:
     """Return a preview's rejection as its result, because unfinished input is not a failure."""
 
     @wraps(preview)
@@ -42,7 +40,7 @@ def reporting_problems(preview: Callable[P, Result]) -> Callable[P, Result]:
     return report
 
 
-async def in_worker(work: Callable[P, T], *arguments: P.args, **options: P.kwargs) -> T:
+async def in_worker[**P, T](work: Callable[P, T], *arguments: P.args, **options: P.kwargs) -> T:
     """Run CPU-bound work in a thread. Raises ActionRejected if all workers are busy."""
 
     def run() -> T:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from base64 import b64decode
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar, get_args
+from typing import Any, Final, get_args
 
 from ....client.errors import InvalidArgument
 from ....client.formats.suffixes import FORMATS
@@ -20,8 +20,6 @@ from ....client.recipes.configuration.release import check_size, stored_form
 from ...fields import Fields
 from ...sentences import say
 from .forms import FieldRejected
-
-Choice = TypeVar("Choice", bound=str)
 
 ENCODINGS: Final = ("gb18030", "big5", "shift_jis", "euc-kr", "cp1252", "cp1251")
 """The legacy encodings that the dialog offers. UTF-8 and UTF-16 are detected."""
@@ -85,7 +83,7 @@ class Upload:
         return values, warnings
 
 
-def choice(given: str, field: str, choices: Sequence[Choice]) -> Choice | None:
+def choice[Choice: str](given: str, field: str, choices: Sequence[Choice]) -> Choice | None:
     """Return the choice that a field names, or None if it is empty. Raises InvalidArgument."""
     chosen = next((each for each in choices if each == given), None)
     if given and chosen is None:

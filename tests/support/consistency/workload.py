@@ -208,7 +208,7 @@ class _Worker:
             revision, outcome = _ask(client, request)
         except OutcomeUnknown:
             self.operations.append(Operation(self.name, request, called))
-        except (NotSent, Refused):
+        except NotSent, Refused:
             pass  # reported as not applied, which the checker verifies
         else:
             returned = time.monotonic()

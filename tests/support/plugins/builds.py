@@ -69,7 +69,7 @@ def _build(builder, directory):
         return "built", builder(directory)
     except pytest.skip.Exception as skip:
         return "skipped", skip.msg
-    except (Exception, pytest.fail.Exception):
+    except Exception, pytest.fail.Exception:
         return "failed", traceback.format_exc()
 
 

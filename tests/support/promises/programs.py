@@ -18,11 +18,8 @@ import tarfile
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from functools import cache
 from pathlib import Path, PurePosixPath
-from typing import TypeVar
 
 from tests.support.paths import PROMISES, ROOT
-
-T = TypeVar("T")
 
 RELEASES = ("2bf4425", "9e49142", "99e7d28", "68782b6", "acd6e9b")
 """Newest first. The programs of 15d47e6 are plain files in ``programs-15d47e6``, and always run."""
@@ -100,7 +97,7 @@ def archived_pages() -> Iterator[tuple[str, str, str]]:
                 yield release, path, text
 
 
-def untested(
+def untested[T](
     versions: Mapping[str, T], current: Iterable[T], code: Callable[[T], Hashable]
 ) -> dict[str, T]:
     """Return the versions whose code differs from all current ones, without duplicates.

@@ -116,7 +116,7 @@ class Spelling:
             return f"{self.type(type(value))}.{value.name}"
         try:
             ast.literal_eval(repr(value))
-        except (SyntaxError, ValueError):
+        except SyntaxError, ValueError:
             return "..."
         return repr(value)
 

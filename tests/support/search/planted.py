@@ -133,7 +133,7 @@ async def until_a_silence(original, watch):
 async def hanging_after_a_failure(original, *args, **kwargs):
     try:
         return await original(*args, **kwargs)
-    except (CallError, ClaimLost):
+    except CallError, ClaimLost:
         await asyncio.Event().wait()
 
 

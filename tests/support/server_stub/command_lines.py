@@ -21,7 +21,7 @@ def outcome(argv: list[str]) -> str:
         parse(argv, {})
     except FlagError as error:
         return f"refused: {error}"
-    except (HelpRequested, VersionRequested):
+    except HelpRequested, VersionRequested:
         return "asked"
     return "read"
 

@@ -86,7 +86,7 @@ class Services:
             while True:
                 await self.note(pulled=1)
                 yield etcdserverpb.SnapshotResponse(blob=b"b" * 10_000, remaining_bytes=self.pulled)
-        except (asyncio.CancelledError, GeneratorExit):
+        except asyncio.CancelledError, GeneratorExit:
             self.cancelled += 1
             raise
 
@@ -252,7 +252,7 @@ class RawClient:
                 head = await self.reader.readexactly(9)
                 frame, length = Frame.parse_frame_header(memoryview(head))
                 frame.parse_body(memoryview(await self.reader.readexactly(length)))
-            except (asyncio.IncompleteReadError, ConnectionError):
+            except asyncio.IncompleteReadError, ConnectionError:
                 return None
         self.seen.append(frame)
         if isinstance(frame, HeadersFrame):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TypeVar
 
 import grpc
 import pytest
@@ -32,8 +31,6 @@ from tests.support.real_etcds import ETCD
 
 V2_PUT = b"\x12\x03PUT\x1a"
 """Part of the two v2 API requests with which etcd 3.5 publishes its name and version."""
-Q = TypeVar("Q", bound=Message)
-R = TypeVar("R", bound=Message)
 
 pytestmark = [pytest.mark.real_etcd, pytest.mark.process]
 
@@ -44,7 +41,7 @@ def etcd() -> Iterator[LocalMember]:
         yield member
 
 
-def call(member: LocalMember, rpc: Rpc[Q, R], request: Q) -> R:
+def call[Q: Message, R: Message](member: LocalMember, rpc: Rpc[Q, R], request: Q) -> R:
     with grpc.insecure_channel(member.endpoint) as channel:
         stub = channel.unary_unary(
             rpc.path,

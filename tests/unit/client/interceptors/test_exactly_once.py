@@ -175,7 +175,7 @@ def test_a_write_is_applied_once(
             site.do(WRITES[random.choice(list(WRITES))], name, retry=retry, timeout=1.0)
         except OutcomeUnknown:
             pass
-        except (NotSent, Refused):
+        except NotSent, Refused:
             refused.add(name)
         except AnswerLost:
             happened.add(name)

@@ -79,7 +79,7 @@ def test_an_alias_warns_once() -> None:
 def test_yaml_1_1_numbers_match_pyyaml(text: str) -> None:
     try:
         theirs = pyyaml.safe_load(f"a: {text}\n")["a"]
-    except (pyyaml.YAMLError, ValueError, TypeError, KeyError):
+    except pyyaml.YAMLError, ValueError, TypeError, KeyError:
         return
     if isinstance(theirs, int | float | str):
         assert repr(in_yaml_1_1(text)) == repr(theirs)
