@@ -34,7 +34,8 @@ CHECK_TIMEOUT_SECONDS: Final = 30.0
 reconnecting would add to its load. Keepalive pings detect a dead member sooner."""
 QUICK_TRIES: Final = 4
 """The tries with a short timeout that precede a check's request behind a proxy. Otherwise, one hung
-member would make the whole connection look dead."""
+member would make the whole connection look dead. Each silent try doubles the timeout, because the
+cluster may only be slow."""
 QUICK_SECONDS: Final = 0.1
 MAX_QUICK_SECONDS: Final = 1.0
 
@@ -125,6 +126,8 @@ class Checks:
                 is_silent, now = failed.code is Code.DEADLINE_EXCEEDED, self._dispatcher.clock()
                 if is_silent and not self._budget.allows(Work.CHECK, started, now, is_draw=True):
                     tries = 1
+                if is_silent:
+                    seconds = min(2 * seconds, MAX_QUICK_SECONDS)
             step, tries = step._replace(subchannel=subchannel), tries - 1  # not an EarlyCall again
         with self._dispatcher.lock:
             self._last_seconds = self._dispatcher.clock() - started
