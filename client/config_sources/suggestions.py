@@ -13,7 +13,6 @@ from typing import Any, Final
 
 from ..endpoints import is_plain_name, parse_endpoints
 from ..errors import ConfigError
-from .schema import DURATIONS
 
 _FOREIGN_NAMES: Final = {
     "balancer": "policy lb_policy load_balancer load_balancing_policy",
@@ -40,8 +39,10 @@ _ALIASES: Final = {each: name for name, names in _FOREIGN_NAMES.items() for each
 _ADDRESS_PARTS: Final = ("host", "hosts", "port", "protocol")
 _MAX_TYPO_LENGTH: Final = 2
 """A name that differs more in length is another word, like ``cluster`` versus ``cluster_id``."""
+_GO_DURATIONS: Final = ("connect_timeout", "keepalive_time", "keepalive_timeout", "sync_interval")
+"""The settings whose counterparts in clientv3's files are in nanoseconds."""
 _MIN_NANOSECONDS: Final = 1_000_000
-"""A larger number is no duration in seconds. clientv3's files have nanoseconds."""
+"""A larger number is no duration in seconds."""
 
 
 def unknown_setting(
@@ -79,7 +80,7 @@ def what_is_meant(name: Any, given: Mapping[str, Any], known: Sequence[str]) -> 
         return f"pass the address as one string: endpoints={endpoints!r}"
     if meant := _setting_for(name, known):
         value = given[name]
-        is_go_duration = type(value) is int and value >= _MIN_NANOSECONDS and meant in DURATIONS
+        is_go_duration = type(value) is int and value >= _MIN_NANOSECONDS and meant in _GO_DURATIONS
         return f"did you mean {meant}?{' It is in seconds, not nanoseconds.' * is_go_duration}"
     return f"valid settings: {', '.join(known)}"
 
