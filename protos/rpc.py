@@ -1,7 +1,5 @@
 """An RPC as client and server know it: its path and its message types."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from google.protobuf.message import Message

@@ -1,7 +1,5 @@
 """The base class of the objects whose methods call etcd: clients, views and their services."""
 
-from __future__ import annotations
-
 from sys import is_finalizing
 from typing import Any, Self, Unpack
 

@@ -1,7 +1,5 @@
 """The watch cache behind mirrors, service discovery and parties."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable, ItemsView, Iterator, Mapping, Sequence, ValuesView

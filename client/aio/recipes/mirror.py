@@ -1,7 +1,5 @@
 """A watch cache of the keys under a prefix."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, overload

@@ -1,7 +1,5 @@
 """Dynamic configuration: application settings that track their published releases."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Changes to a watch cache, coalesced per key until a reader consumes them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Literal, TypeAlias

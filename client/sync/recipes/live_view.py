@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/live_view.py by client/regenerate.py: edit that file.
 """The watch cache behind mirrors, service discovery and parties."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable, ItemsView, Iterator, Mapping, Sequence, ValuesView

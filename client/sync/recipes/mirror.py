@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/mirror.py by client/regenerate.py: edit that file.
 """A watch cache of the keys under a prefix."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, overload

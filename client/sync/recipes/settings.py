@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/settings.py by client/regenerate.py: edit that file.
 """Dynamic configuration: application settings that track their published releases."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass

@@ -68,6 +68,19 @@ def test_annotations_of_public_methods_can_be_resolved(name: str) -> None:
             assert "return" in typing.get_type_hints(function), attribute
 
 
+def test_annotations_that_name_a_type_parameter_of_a_public_class_can_be_resolved():
+    """As strings they cannot, so such a module must not import ``annotations``."""
+    public = [getattr(etcd_pinwheel, name) for name in etcd_pinwheel.__all__]
+    owners = {base for each in public if inspect.isclass(each) for base in each.__mro__}
+    generic = [each for each in owners if each.__module__.startswith("etcd_pinwheel")]
+    generic = [each for each in generic if each.__type_params__]
+    assert etcd_pinwheel.Mirror in generic
+    for owner in generic:
+        for member in vars(owner).values():
+            if inspect.isfunction(function := getattr(member, "fget", member)):
+                typing.get_type_hints(function)
+
+
 @pytest.mark.usefixtures("no_coverage_in_children")
 def test_the_exit_is_silent_if_the_modules_were_removed():
     program = (
