@@ -34,8 +34,7 @@ CHECK_TIMEOUT_SECONDS: Final = 30.0
 reconnecting would add to its load. Keepalive pings detect a dead member sooner."""
 QUICK_TRIES: Final = 4
 """The tries with a short timeout that precede a check's request behind a proxy. Otherwise, one hung
-member would make the whole connection look dead. Each silent try doubles the timeout, because the
-cluster may only be slow."""
+member would make the whole connection look dead."""
 QUICK_SECONDS: Final = 0.1
 MAX_QUICK_SECONDS: Final = 1.0
 
@@ -80,6 +79,11 @@ class Checks:
         self._last_seconds = 0.0
         self._asked_if_proxy: set[str] = set()
 
+    @property
+    def expected_seconds(self) -> float:
+        """The time in which any working member should respond to a check, judging by the last."""
+        return min(overdue_after(self._last_seconds, 0.0), MAX_QUICK_SECONDS)
+
     def start[T](
         self,
         check: Callable[[Requests], Flow[T]],
@@ -109,7 +113,7 @@ class Checks:
         """Send a check's request, and note which member has responded."""
         if type(step) is not Send or step.rpc is AUTH_AUTHENTICATE or step.overdue_after:
             return (yield step)
-        seconds = min(overdue_after(self._last_seconds, QUICK_SECONDS), MAX_QUICK_SECONDS)
+        seconds = max(self.expected_seconds, QUICK_SECONDS)
         tries = quick_tries if subchannel.has_proxy else 0
         while True:
             started = self._dispatcher.clock()
@@ -126,8 +130,6 @@ class Checks:
                 is_silent, now = failed.code is Code.DEADLINE_EXCEEDED, self._dispatcher.clock()
                 if is_silent and not self._budget.allows(Work.CHECK, started, now, is_draw=True):
                     tries = 1
-                if is_silent:
-                    seconds = min(2 * seconds, MAX_QUICK_SECONDS)
             step, tries = step._replace(subchannel=subchannel), tries - 1  # not an EarlyCall again
         with self._dispatcher.lock:
             self._last_seconds = self._dispatcher.clock() - started

@@ -54,12 +54,13 @@ async def test_a_response_of_ten_seconds_arrives(cluster, connect, direct, via, 
     assert len(attempts) <= (3 if via == "grpc_balancer" else 1)
 
 
-async def test_a_slow_quorum_behind_a_proxy_costs_no_connection(cluster, connect, logged):
+@pytest.mark.parametrize("delay", [0.03, 0.06, 0.1])
+async def test_a_slow_quorum_behind_a_proxy_costs_no_connection(cluster, connect, logged, delay):
     """A silent stream starts a check, whose read takes longer at a follower than its first try."""
     for pair in combinations(cluster, 2):
-        cluster.delay(*pair, 0.03)
+        cluster.delay(*pair, delay)
     proxy = cluster.grpc_balancer()
-    for _ in range(20):
+    for _ in range(10):
         client = connect(proxy.endpoint)
         with slow_responses(10) as attempts:
             async with client.watch("k") as watch:
