@@ -259,6 +259,8 @@ class Race:
         channel, info = self._channel, self._info
         if info.is_expensive and channel.has_ejected(used):  # it is the member that is slow
             info = info._replace(is_expensive=False)
+        elif self._call.rpc is AUTH_AUTHENTICATE and not channel.count_ready(besides=used):
+            info = info._replace(is_expensive=False)  # the checks that must precede a race are slow
         if (delay := self._timeouts.delay(info, now)) == inf:
             return inf
         sent_at = sorted(

@@ -166,6 +166,19 @@ async def test_a_login_escapes_a_hung_member(cluster, connect, route, settings):
     member.resume()
 
 
+async def test_a_lone_call_repeats_a_hung_login_behind_a_proxy_early(cluster, connect):
+    await enable_auth(cluster)
+    proxy, hung = cluster.grpc_balancer(), followers(cluster)[0]
+    forget_token(etcd := await warm(connect(proxy.endpoint, **ROOT)))
+    hung.pause()
+    proxy.backends = [hung]
+    # The hung member gets the login, and then the first check of that login
+    for seconds, member in (0.1, cluster.leader()), (0.9, hung), (1.2, cluster.leader()):
+        asyncio.get_running_loop().call_later(seconds, setattr, proxy, "backends", [member])
+    async with asyncio.timeout(2):
+        await etcd.get("k")
+
+
 @pytest.mark.parametrize("round_trip", [0, 0.06])
 async def test_a_login_that_an_election_has_dropped_is_repeated(cluster, connect, round_trip):
     await enable_auth(cluster)
