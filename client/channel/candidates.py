@@ -66,9 +66,7 @@ class Candidates(NamedTuple):
             health = yield from check_quorum(requests._replace(seconds=left), require_leader=False)
             if not health.answered or health.learner or health.corrupt:
                 break
-            # A proxy may send this check to the leader, and the existing one to a slower follower
-            grace = GRACE_SECONDS + (self.checks.expected_seconds if candidate.has_proxy else 0.0)
-            yield Sleep(grace if health.has_leader else EAGER_SECONDS)
+            yield Sleep(GRACE_SECONDS if health.has_leader else EAGER_SECONDS)
             if health.has_leader:
                 return identity
         return None

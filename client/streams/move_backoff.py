@@ -3,7 +3,7 @@
 etcd sends nothing on a stream while it prepares a response, which takes seconds for a large
 revision. A move discards that work, and etcd finishes it anyway. So each move that interrupts a
 watch's catch-up multiplies the time limits, until the watches have caught up. Any response gets
-through eventually, and one that takes up to 30 s needs at most three attempts.
+through eventually, and one that takes up to 30 s needs at most three attempts on one connection.
 """
 
 from __future__ import annotations

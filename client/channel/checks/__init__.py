@@ -79,11 +79,6 @@ class Checks:
         self._last_seconds = 0.0
         self._asked_if_proxy: set[str] = set()
 
-    @property
-    def expected_seconds(self) -> float:
-        """The time in which any working member should respond to a check, judging by the last."""
-        return min(overdue_after(self._last_seconds, 0.0), MAX_QUICK_SECONDS)
-
     def start[T](
         self,
         check: Callable[[Requests], Flow[T]],
@@ -113,7 +108,7 @@ class Checks:
         """Send a check's request, and note which member has responded."""
         if type(step) is not Send or step.rpc is AUTH_AUTHENTICATE or step.overdue_after:
             return (yield step)
-        seconds = max(self.expected_seconds, QUICK_SECONDS)
+        seconds = min(overdue_after(self._last_seconds, QUICK_SECONDS), MAX_QUICK_SECONDS)
         tries = quick_tries if subchannel.has_proxy else 0
         while True:
             started = self._dispatcher.clock()

@@ -37,4 +37,5 @@ MIN_REGRET_SHARE = 0.2
 REGRET_SEEDS = 3
 """The number of timings that must all show that share. One policy can be lucky in one run."""
 SLOW_RESPONSE_ATTEMPTS = 3
-"""The number of times that the members may have to prepare one slow watch response."""
+"""The number of times that the members may have to prepare one slow watch response, besides once
+for each connection that the client replaces meanwhile."""

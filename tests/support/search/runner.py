@@ -255,12 +255,17 @@ async def _send_slow_responses(world):
     async def receive(app, client, attempts):
         etcd, key = world.scope(app, world.view(app, client)), RECIPE_KEYS + b"slow/%a" % app.name
         async with etcd.watch(key) as watch:
+            began = world.cluster.timeline.seconds
             await etcd.put(key, SLOW_VALUE)
             try:
                 event = await watch.next_event(SLOW_RESPONSE_ATTEMPTS * seconds + DETECTION_SECONDS)
             except WaitTimedOut:
                 event = None
         count = sum(each.first_key.endswith(key) for each in attempts)
+        count -= sum(  # a stream ends with its connection, whatever its time limit
+            (each.host, each.name) == (app.name, "connection_replaced") and each.seconds > began
+            for each in world.cluster.timeline
+        )
         world.record.apps[app].slow_response = event is not None, count
 
     with slow_responses(seconds) as attempts:

@@ -105,6 +105,20 @@ def test_the_gets_of_a_blocking_client_are_retried_too(cluster, proxy):
         assert successes >= 98
 
 
+async def test_a_distant_client_leaves_a_hung_proxy_within_3_s(cluster, connect, proxy):
+    spare, address = cluster.grpc_balancer("spare"), cluster.load_balancer()
+    address.backends = [proxy]
+    cluster.delay(cluster.app, address, 0.1)
+    client = connect(address.endpoint)
+    for _ in range(6):
+        await client.get("k")
+    await asyncio.sleep(1)
+    address.backends = [spare]
+    proxy.pause()
+    async with asyncio.timeout(3):
+        await client.get("k")
+
+
 async def test_only_an_exactly_once_write_survives_a_hung_member(cluster, connect, proxy):
     client = connect(proxy.endpoint)
     for _ in range(10):

@@ -2,7 +2,6 @@
 
 import asyncio
 from contextlib import AsyncExitStack, suppress
-from itertools import combinations
 
 import pytest
 
@@ -52,23 +51,6 @@ async def test_a_response_of_ten_seconds_arrives(cluster, connect, direct, via, 
                 await large_revision(direct)
             assert len((await watch.next_batch(25)).events) == KEYS
     assert len(attempts) <= (3 if via == "grpc_balancer" else 1)
-
-
-@pytest.mark.parametrize("delay", [0.03, 0.06, 0.1])
-async def test_a_slow_quorum_behind_a_proxy_costs_no_connection(cluster, connect, logged, delay):
-    """A silent stream starts a check, whose read takes longer at a follower than its first try."""
-    for pair in combinations(cluster, 2):
-        cluster.delay(*pair, delay)
-    proxy = cluster.grpc_balancer()
-    for _ in range(10):
-        client = connect(proxy.endpoint)
-        with slow_responses(10) as attempts:
-            async with client.watch("k") as watch:
-                await client.put("k", SLOW_VALUE)
-                await watch.next_event(35)
-        await client.close()
-        assert len(attempts) <= 3
-    assert "connection_replaced" not in {each["event"] for each in logged}
 
 
 @pytest.mark.parametrize("balancer", ["health_aware", "round_robin", "pinned_single"])
