@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import venv
 import zipfile
 from collections.abc import Sequence
 from pathlib import Path
@@ -19,6 +18,9 @@ from tests.support.plugins.builds import prebuilt
 
 PACKAGE = Path(etcd_pinwheel.__file__).parent
 PROGRAM = Path(__file__).with_name("packed_program.py")
+FROZEN_PYTHON = ("python=3.14", "libpython=3.14", "pip")
+"""PyInstaller needs a shared libpython, which conda-forge lacks for 3.15. So pip has to ignore the
+package's requirement."""
 
 
 @pytest.fixture(scope="module")
@@ -53,11 +55,13 @@ def test_a_program_uses_a_zip_file(archive: Path) -> None:
 
 @prebuilt
 def frozen_program(directory: Path) -> Path:
-    """PyInstaller finds the package's hook by itself. It needs a Python with a shared libpython."""
+    """PyInstaller finds the package's hook by itself."""
     home = directory / "python"
-    venv.create(home, symlinks=True)
+    create = ["micromamba", "create", "--yes", "--quiet", f"--prefix={home}"]
+    channel = ["--override-channels", "--channel=conda-forge"]
+    subprocess.run([*create, *channel, *FROZEN_PYTHON], check=True)
     python = home / "bin" / "python"
-    install = [sys.executable, "-m", "uv", "--quiet", "pip", "install", f"--python={python}"]
+    install = [python, "-m", "pip", "install", "--quiet", "--ignore-requires-python"]
     packages = ["--constraint=constraints.txt", "pyinstaller", "--editable=.[settings]"]
     subprocess.run([*install, *packages], cwd=ROOT, check=True)
     subprocess.run(
