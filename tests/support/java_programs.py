@@ -64,4 +64,5 @@ def built_over_grpc(source: Path, folder: Path) -> list[str]:
         ["javac", *options, "-cp", path, "-d", classes, source, *made.rglob("*.java")],
         check=True,
     )
-    return ["java", "-cp", f"{classes}:{path}", source.stem]
+    quiet = "--sun-misc-unsafe-memory-access=allow"  # Java warns that Debian's Netty uses Unsafe
+    return ["java", quiet, "-cp", f"{classes}:{path}", source.stem]
