@@ -13,6 +13,7 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from http.client import IncompleteRead
 from pathlib import Path
 
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
@@ -30,7 +31,7 @@ def get(address: str, path: str = "/", timeout: float = WAIT_SECONDS) -> tuple[i
     except urllib.error.HTTPError as refusal:
         with refusal:
             return refusal.code, refusal.read().decode()
-    except OSError:
+    except OSError, IncompleteRead:  # a reloader may end the server during its response
         return 0, ""
 
 
