@@ -29,6 +29,11 @@ class Names(ChainMap[str, Any]):
         value = super().__getitem__(name)
         return evaluate(value, self) if isinstance(value, str) else value  # an alias in quotes
 
+    def within(self, *definitions: Any) -> Names:
+        """Add the type parameters of some functions or classes."""
+        found = (each for owner in definitions for each in getattr(owner, "__type_params__", ()))
+        return self.new_child({each.__name__: each for each in found})
+
 
 def names_of(*modules: str) -> Names:
     found = [sys.modules[module] for module in modules]
@@ -83,6 +88,8 @@ class Spelling:
             return f"Literal[{', '.join(map(repr, arguments))}]"
         if arguments and not is_ours(origin):
             return f"{self.type(origin)}[{', '.join(map(self.type, arguments))}]"
+        if isinstance(value, typing.TypeVar | typing.ParamSpec | typing.TypeVarTuple):
+            return "Any"
         if is_ours(value) or not value.__module__:  # messages of protobuf have no module
             return "Any"
         name = getattr(value, "__qualname__", None) or value._name
@@ -90,7 +97,7 @@ class Spelling:
 
     def signature(self, function: Callable[..., Any], names: Names, *, bound: bool = False) -> str:
         """Write the parameters and the result; a ``bound`` method is written without self."""
-        signature = inspect.signature(function)
+        signature, names = inspect.signature(function), names.within(function)
         parameters = list(_keywords_unpacked(signature, names))[bound:]
         written = []
         keywords_only = False

@@ -155,7 +155,7 @@ class Reader:
             table["()"] = constructor
         ours = [each for each in reversed(kind.__mro__) if is_ours(each)]
         attributes = {
-            name: (annotation, names_of(each.__module__))
+            name: (annotation, names_of(each.__module__).within(each))
             for each in ours
             for name, annotation in reversed(list(attributes_of(each)))
         }
@@ -169,7 +169,7 @@ class Reader:
             elif isinstance(value, property | cached_property):
                 getter = value.fget if isinstance(value, property) else value.func
                 returned = inspect.signature(getter).return_annotation
-                table[name] = self._type(returned, names_of(getter.__module__), path)
+                table[name] = self._type(returned, names_of(getter.__module__).within(*ours), path)
             elif callable(method := getattr(kind, name)):
                 table |= self._method(method, name, path)
         return table
@@ -177,7 +177,7 @@ class Reader:
     def _method(self, method: Any, name: str, path: tuple[type, ...]) -> Table:
         """Describe a method, and the class of its result if that has no public name."""
         owner = next(each for each in path[-1].__mro__ if name in vars(each))
-        names = names_of(inspect.unwrap(method).__module__, owner.__module__)
+        names = names_of(inspect.unwrap(method).__module__, owner.__module__).within(owner, method)
         is_bound = not inspect.ismethod(method) and "self" in inspect.signature(method).parameters
         signature = self._spelling.signature(method, names, bound=is_bound)
         if self._is_awaited(method, path[0]):
@@ -220,7 +220,7 @@ class Reader:
         """Write the constructor, or nothing if it takes objects that only the package has."""
         if not is_ours(kind.__init__) or is_protocol(kind):
             return ""
-        names = names_of(kind.__init__.__module__)
+        names = names_of(kind.__init__.__module__).within(*kind.__mro__)
         for parameter in inspect.signature(kind).parameters.values():
             kind_of_argument = evaluate(parameter.annotation, names)
             if parameter.name[0] == "_" or self._is_private(kind_of_argument):

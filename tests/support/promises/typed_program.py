@@ -20,6 +20,7 @@ import grpc, opentelemetry.trace, prometheus_client.registry
 import starlette.applications, starlette.requests, tenacity
 from collections.abc import *
 from types import *
+from types import EllipsisType as ellipsis
 from typing import *
 
 from etcd_pinwheel import *
