@@ -65,18 +65,27 @@ class LoginChecks:
     def is_stuck(self, connection: Stub, sent_at: float) -> bool:
         """Return True once per finding that justifies a second login. Start checks when due."""
         with self._dispatcher.lock:
-            now = self._dispatcher.clock()
-            others = [each for each in self._connections() if each is not connection]
-            may_have_proxy = connection.has_proxy or not others
             if self._stuck_at > sent_at:
-                self._stuck_at = -inf
-                return self._budget.allows_trial(Work.LOGIN, now, is_draw=may_have_proxy)
-            if self._checked_at > sent_at and now < self._check_at:
-                return False
+                self._stuck_at, now = -inf, self._dispatcher.clock()
+                is_draw = connection.has_proxy or not self._others(connection)
+                return self._budget.allows_trial(Work.LOGIN, now, is_draw=is_draw)
+        self.examine(connection, sent_at)
+        return False
+
+    def examine(self, connection: Stub, sent_at: float) -> None:
+        """Start the checks of a login, unless it has a finding or has just been checked."""
+        with self._dispatcher.lock:
+            now = self._dispatcher.clock()
+            if self._stuck_at > sent_at or (self._checked_at > sent_at and now < self._check_at):
+                return
             self._rounds, self._checked_at, self._check_at = self._rounds + 1, now, inf
+            others = self._others(connection)
+            may_have_proxy = connection.has_proxy or not others
         other = others[self._rounds % len(others)] if others else connection
         self._check(connection, other, now - sent_at, may_have_proxy=may_have_proxy)
-        return False
+
+    def _others(self, connection: Stub) -> list[Stub]:
+        return [each for each in self._connections() if each is not connection]
 
     def _check(self, own: Stub, other: Stub, age: float, *, may_have_proxy: bool) -> None:
         """Apply the rules to a login of this age."""

@@ -74,8 +74,10 @@ class Race:
         self._template = copy(call)
         self._template.headers, self._template.pick_info = headers, request
         timeout = call.deadline - call.started
+        self._logins = None
+        """The checks that must precede a retry, if the call is a login."""
         if call.rpc is AUTH_AUTHENTICATE:  # it outlasts the call that waits for it
-            timeout = min(timeout, call.options.timeout)
+            timeout, self._logins = min(timeout, call.options.timeout), self._channel.checks.logins
         self._info = RaceInfo.of(call.rpc, call.request, timeout, is_bulky=request.is_bulky)
         if call.is_batch:
             self._info = self._info._replace(is_expensive=False)
@@ -225,6 +227,7 @@ class Race:
         if advanced_at == -inf and self._start_hedge(used, now):
             return now
         due_at = self._retry_at(used, advanced_at, now)
+        check_at = self._check_login(due_at, now)
         if now >= due_at and not self._is_approved:
             if call.deadline - now < MIN_ATTEMPT_SECONDS or not self._may_race(used, now):
                 return min(stalls_at, now + RECHECK_SECONDS)
@@ -232,7 +235,7 @@ class Race:
             self._ask_policy(now)
         due_at = max(due_at, self._not_before)
         if now < due_at:  # a prompt response to another call can bring it forward
-            return min(due_at, stalls_at, now + RECHECK_SECONDS)
+            return min(due_at, stalls_at, check_at, now + RECHECK_SECONDS)
         self._has_permit = self._has_permit or self._retry.try_permit(call)
         if not self._has_permit or call.deadline - now < MIN_ATTEMPT_SECONDS:
             return now + RECHECK_SECONDS
@@ -241,14 +244,29 @@ class Race:
         self._start(attempt)
         return now
 
+    def _waiting(self) -> list[Racer]:
+        """Return the attempts on connections that the channel has not left."""
+        return [each for each in self._racers if each.call.subchannel.state is not State.ABANDONED]
+
+    def _check_login(self, due_at: float, now: float) -> float:
+        """Start a login's checks halfway to its retry, which then need not wait for the result.
+
+        Return that time if it is still ahead, or else ``math.inf``.
+        """
+        if self._logins and not self._is_approved and (waiting := self._waiting()):
+            last = waiting[-1]
+            if now + MIN_ATTEMPT_SECONDS < (check_at := (last.sent_at + due_at) / 2):
+                return check_at
+            self._logins.examine(last.call.subchannel, last.sent_at)
+        return inf
+
     def _may_race(self, used: list[Subchannel], now: float) -> bool:
         """Return whether the budget allows a retry of the overdue attempts, and pay for it."""
-        channel = self._channel
-        waiting = [e for e in self._racers if e.call.subchannel.state is not State.ABANDONED]
+        channel, waiting = self._channel, self._waiting()
         if not waiting:
             return True
-        if self._call.rpc is AUTH_AUTHENTICATE and channel.checks.logins:
-            return channel.checks.logins.is_stuck(waiting[-1].call.subchannel, waiting[-1].sent_at)
+        if self._logins:
+            return self._logins.is_stuck(waiting[-1].call.subchannel, waiting[-1].sent_at)
         if self._info.is_proposal and len(used) == 1:
             return True  # without a retry, a dropped proposal fails even on a healthy cluster
         is_draw = self._is_proxied(used)
@@ -259,13 +277,11 @@ class Race:
         channel, info = self._channel, self._info
         if info.is_expensive and channel.has_ejected(used):  # it is the member that is slow
             info = info._replace(is_expensive=False)
-        elif self._call.rpc is AUTH_AUTHENTICATE and not channel.count_ready(besides=used):
-            info = info._replace(is_expensive=False)  # the checks that must precede a race are slow
+        elif self._logins and not channel.count_ready(besides=used):
+            info = info._replace(is_expensive=False)  # a proxy may choose the same member again
         if (delay := self._timeouts.delay(info, now)) == inf:
             return inf
-        sent_at = sorted(
-            e.sent_at for e in self._racers if e.call.subchannel.state is not State.ABANDONED
-        )
+        sent_at = sorted(each.sent_at for each in self._waiting())
         due_at = now  # the channel has left these members, which is evidence enough
         if sent_at:
             unused, left = channel.count_ready(besides=used), len(used) - len(sent_at)

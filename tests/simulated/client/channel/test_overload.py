@@ -9,6 +9,7 @@ import pytest
 
 from etcd_pinwheel import Client, Config, EtcdError, NotSent, Unauthenticated
 from etcd_pinwheel.client.auth.login import RESPONSE_SECONDS
+from etcd_pinwheel.client.channel.checks import Checks
 from etcd_pinwheel.client.config import is_omitted
 from etcd_pinwheel.server_stub.simulation import load_balancer
 from etcd_pinwheel.testing import Capacity
@@ -166,17 +167,31 @@ async def test_a_login_escapes_a_hung_member(cluster, connect, route, settings):
     member.resume()
 
 
-async def test_a_lone_call_repeats_a_hung_login_behind_a_proxy_early(cluster, connect):
+@pytest.mark.parametrize(("hung_logins", "seconds"), [(1, 1.2), (2, 2.2), (3, 4.4)])
+async def test_checks_do_not_delay_the_retries_of_a_login_behind_a_proxy(
+    cluster, connect, monkeypatch, hung_logins, seconds
+):
+    def check_quorum(_checks, _connection, timeout, then):
+        checks.append(passes := len(checks) % 2 == 1)
+        asyncio.get_running_loop().call_later(0.001 if passes else timeout, then, passes)
+
+    async def choose(request):
+        if is_login := request.path.endswith("/Authenticate"):
+            logins.append(request)
+        proxy.backends = [hung if is_login and len(logins) <= hung_logins else leader]
+        await forward(request)
+
     await enable_auth(cluster)
-    proxy, hung = cluster.grpc_balancer(), followers(cluster)[0]
+    proxy, hung, leader = cluster.grpc_balancer(), followers(cluster)[0], cluster.leader()
+    logins, checks, forward = [], [], proxy._forward
+    monkeypatch.setattr(Checks, "_check_quorum", check_quorum)
     forget_token(etcd := await warm(connect(proxy.endpoint, **ROOT)))
+    monkeypatch.setattr(proxy, "_forward", choose)
     hung.pause()
-    proxy.backends = [hung]
-    # The hung member gets the login, and then the first check of that login
-    for seconds, member in (0.1, cluster.leader()), (0.9, hung), (1.2, cluster.leader()):
-        asyncio.get_running_loop().call_later(seconds, setattr, proxy, "backends", [member])
-    async with asyncio.timeout(2):
+    async with asyncio.timeout(seconds):
         await etcd.get("k")
+    assert len(logins) == hung_logins + 1
+    assert checks == [False, True] * hung_logins, "each hung login gets one round of checks"
 
 
 @pytest.mark.parametrize("round_trip", [0, 0.06])
