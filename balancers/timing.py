@@ -93,7 +93,7 @@ class Responsiveness:
     def __init__(self, prompt_seconds: float = OVERLOAD_SECONDS) -> None:
         self.prompt_seconds = prompt_seconds
         self.round_trip_seconds = 0.0
-        """The latency of the fastest request so far, or 0 if none was prompt."""
+        """The latency of the fastest request so far, or 0 before the first."""
         self._last = Estimate(MEMORY_SECONDS)
         self._latency = Estimate(MEMORY_SECONDS)
         self._reached_at = -inf
@@ -114,7 +114,7 @@ class Responsiveness:
             if MEMORY_MULTIPLE * seconds > MEMORY_SECONDS:
                 latency.expires_at = now + min(MEMORY_MULTIPLE * seconds, MAX_MEMORY_SECONDS)
         last.set(seconds, now)
-        if seconds <= self.prompt_seconds and not 0 < self.round_trip_seconds < seconds:
+        if not 0 < self.round_trip_seconds < seconds:
             self.round_trip_seconds = seconds
         self.reached(now - seconds)
 
@@ -147,5 +147,11 @@ class Responsiveness:
         return overdue_after(self._latency.get(now), min_seconds)
 
     def suspect_after(self, min_seconds: float, now: float) -> float:
-        """Return that limit for the first look at a silent member."""
-        return max(min_seconds, min(self.overdue_after(0.0, now), MAX_PATIENCE_SECONDS))
+        """Return that limit for the first look at a silent member.
+
+        Distance varies less than load, so the round trip gets the lower tolerance.
+        """
+        latency = self._latency.get(now)
+        distance = min(self.round_trip_seconds, latency)
+        seconds = SLOWDOWN_MULTIPLE * distance + LATENCY_MULTIPLE * (latency - distance)
+        return max(min_seconds, min(seconds, MAX_PATIENCE_SECONDS))

@@ -92,7 +92,9 @@ class LoginChecks:
         began, clock = self._checked_at, self._dispatcher.clock
         tries = PROXY_TRIES if may_have_proxy else 1
         cluster = self._budget.cluster
-        idle_seconds = IDLE_SECONDS + tries * SLOWDOWN_MULTIPLE * cluster.round_trip_seconds
+        idle_seconds = IDLE_SECONDS
+        if cluster.round_trip_seconds <= cluster.prompt_seconds:  # or else it may include a queue
+            idle_seconds += tries * SLOWDOWN_MULTIPLE * cluster.round_trip_seconds
         prompt_seconds = min(OTHER_SHARE * age, cluster.prompt_seconds)
         prompt_seconds = max(prompt_seconds, MIN_OTHER_SHARE * age)
 

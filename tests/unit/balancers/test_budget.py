@@ -125,6 +125,13 @@ def test_a_very_slow_response_is_remembered_until_a_prompt_one(budget, prompt):
     assert [budget.cluster.is_overloaded(now) for now in (7, 39, 41)] == [True, not prompt, False]
 
 
+@pytest.mark.parametrize(("round_trip", "seconds"), [(0.4, 0.8), (0.3, 1.0), (0.001, 1.598)])
+def test_distance_delays_the_first_suspicion_less_than_load(budget, round_trip, seconds):
+    for now, latency in enumerate([round_trip, 0.4, 0.4]):
+        budget.responded(latency, now)
+    assert budget.cluster.suspect_after(0.5, 2) == pytest.approx(seconds)
+
+
 def test_a_local_response_counts_only_if_it_is_late(budget):
     allowed(budget, Work.RETRY, seconds=1)
     budget.responded_locally(0.01, 1)

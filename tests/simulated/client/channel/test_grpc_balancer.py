@@ -105,17 +105,18 @@ def test_the_gets_of_a_blocking_client_are_retried_too(cluster, proxy):
         assert successes >= 98
 
 
-async def test_a_distant_client_leaves_a_hung_proxy_within_3_s(cluster, connect, proxy):
+@pytest.mark.parametrize(("round_trip", "seconds"), [(0.2, 2.6), (0.3, 3.3)])
+async def test_a_distant_client_leaves_a_hung_proxy(cluster, connect, proxy, round_trip, seconds):
     spare, address = cluster.grpc_balancer("spare"), cluster.load_balancer()
     address.backends = [proxy]
-    cluster.delay(cluster.app, address, 0.1)
+    cluster.delay(cluster.app, address, round_trip / 2)
     client = connect(address.endpoint)
     for _ in range(6):
         await client.get("k")
     await asyncio.sleep(1)
     address.backends = [spare]
     proxy.pause()
-    async with asyncio.timeout(3):
+    async with asyncio.timeout(seconds):
         await client.get("k")
 
 
