@@ -29,14 +29,7 @@ ulimit -Sn 256
 exec "$@"
 """
 LINUX_ONLY = {
-    os: (
-        "fdatasync",
-        "memfd_create",
-        "posix_fadvise",
-        "posix_fallocate",
-        "sched_getaffinity",
-        "waitid",
-    ),
+    os: ("fdatasync", "memfd_create", "posix_fadvise", "posix_fallocate", "sched_getaffinity"),
     socket: ("TCP_KEEPIDLE", "TCP_QUICKACK", "TCP_USER_TIMEOUT"),
 }
 
