@@ -1,4 +1,8 @@
-"""Host name lookups for the asyncio client."""
+"""DNS lookups for the asyncio client.
+
+A lookup runs on a daemon thread. In the loop's executor, it would queue behind the application's
+work, and a hung lookup would keep ``asyncio.run`` from returning.
+"""
 
 from __future__ import annotations
 
@@ -6,36 +10,49 @@ import asyncio
 import socket
 from collections.abc import Callable
 from contextlib import suppress
+from contextvars import copy_context
 from functools import partial
 
 from ...base import environment
 from . import addresses
 from .addresses import Address, interleaved
-from .threads import ClientThread, allows_daemon_threads
+from .daemon import Daemon
+from .threads import allows_daemon_threads
 
 
 async def resolve(host: str, port: int) -> list[Address]:
-    """Return the addresses of a name. Raises OSError.
-
-    The lookup runs on a daemon thread. In the loop's executor, it would queue behind the
-    application's work, and a hung lookup would keep ``asyncio.run`` from returning.
-    """
+    """Return the addresses of a name. Raises OSError."""
+    if _can_use_thread():
+        return await _on_thread(partial(addresses.resolve, host, port))
     loop = asyncio.get_running_loop()
-    if environment.current().is_simulated or not allows_daemon_threads():
-        return interleaved(await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM))
-    found: asyncio.Future[list[Address]] = loop.create_future()
+    return interleaved(await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM))
+
+
+async def look_up[T](resolver: Callable[[str], T], name: str) -> T:
+    """Call a blocking resolver, which may be the application's."""
+    function = partial(resolver, name)
+    return await (_on_thread(function) if _can_use_thread() else asyncio.to_thread(function))
+
+
+def _can_use_thread() -> bool:
+    return not environment.current().is_simulated and allows_daemon_threads()
+
+
+async def _on_thread[T](function: Callable[[], T]) -> T:
+    loop = asyncio.get_running_loop()
+    found: asyncio.Future[T] = loop.create_future()
 
     def finish(settle: Callable[[], None]) -> None:
         if not found.cancelled():
             settle()
 
-    def look_up() -> None:
+    def run() -> None:
         try:
-            settle = partial(found.set_result, addresses.resolve(host, port))
-        except Exception as error:
+            settle = partial(found.set_result, function())
+        except BaseException as error:  # or else the caller would wait forever
             settle = partial(found.set_exception, error)
         with suppress(RuntimeError):  # the loop is closed
             loop.call_soon_threadsafe(finish, settle)
 
-    ClientThread(look_up, "resolver").start()
+    Daemon(partial(copy_context().run, run), "resolver").start()
     return await found

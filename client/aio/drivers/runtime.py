@@ -18,7 +18,7 @@ from ...errors import WrongEventLoop
 from ...interceptors.options import ENDLESS_SECONDS
 from ...operations.endpoint_discovery import Discovery
 from ...runtime.async_loop import get_running_loop
-from ...runtime.async_resolver import resolve
+from ...runtime.async_resolver import look_up, resolve
 from ...runtime.clock import monotonic
 from ...runtime.flow import (
     AwaitChange,
@@ -149,7 +149,7 @@ class AsyncRuntime:
                 finally:
                     timer.cancel()
             case LookUp(resolver, name):
-                return await self._ask(asyncio.to_thread(resolver, name))
+                return await self._ask(look_up(resolver, name))
             case Resolve(host, port):
                 return await self._ask(resolve(host, port))
             case CallBlocking(function):

@@ -368,3 +368,27 @@ def test_following_srv_records_leaves_nothing_running_at_exit(server):
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
     assert ended.stdout == "finalized\n"
     assert "Task was destroyed" not in ended.stderr
+
+
+HUNG_RESOLVER = """
+import asyncio, threading
+from etcd_pinwheel import AsyncClient
+
+asked = threading.Event()
+
+def resolve(name):
+    asked.set()
+    threading.Event().wait()
+
+async def main():
+    async with AsyncClient(discovery_srv="example.test", srv_resolver=resolve) as etcd:
+        call = asyncio.create_task(etcd.get("k"))
+        await asyncio.to_thread(asked.wait)
+        call.cancel()
+
+asyncio.run(main())
+"""
+
+
+def test_a_hung_srv_lookup_does_not_keep_asyncio_run_from_returning(transport):
+    subprocess.run([sys.executable, "-c", HUNG_RESOLVER], timeout=60, check=True)
