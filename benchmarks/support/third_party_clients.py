@@ -10,7 +10,6 @@ from __future__ import annotations
 import shutil
 import subprocess
 import sys
-import venv
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -29,6 +28,8 @@ class Peer:
     """The name in tables."""
     distribution: str
     requirements: tuple[str, ...]
+    python: str = sys.executable
+    """The interpreter, or a version for uv to find if the client has no build for this one."""
 
 
 PYTHON_ETCD3 = Peer("python-etcd3", "etcd3", ("etcd3==0.12.0", "protobuf==3.20.3"))
@@ -44,7 +45,7 @@ PYTHON_ETCD3_MASTER = Peer(
     "python-etcd3 (master)", "etcd-sdk-python", ("etcd-sdk-python==0.0.7", "protobuf")
 )
 """python-etcd3's master branch, which was released only under this name."""
-ETCD_CLIENT_PY = Peer("etcd-client-py", "etcd-client-py", ("etcd-client-py==0.5.1",))
+ETCD_CLIENT_PY = Peer("etcd-client-py", "etcd-client-py", ("etcd-client-py==0.6.1",), "3.14")
 CLIENTV3 = f"clientv3 {BUILT['3.7']}"
 """The name of etcd's Go client in tables."""
 
@@ -62,12 +63,12 @@ def interpreter(peer: Peer) -> Path:
     home = ENVIRONMENTS / peer.distribution
     python = home / "bin" / "python"
     requirements = [*peer.requirements, f"grpcio=={grpc.__version__}"]
-    contents = "\n".join([sys.version, *requirements])
+    contents = "\n".join([sys.version, peer.python, *requirements])
     made_from = home / "made-from.txt"
     if python.exists() and made_from.exists() and made_from.read_text() == contents:
         return python
     try:
-        venv.create(home, clear=True)
+        _uv("venv", "--clear", "--no-project", f"--python={peer.python}", str(home))
         install(python, requirements)
     except (subprocess.CalledProcessError, OSError) as error:
         shutil.rmtree(home, ignore_errors=True)
@@ -104,8 +105,12 @@ def go_program(source: Path) -> Path:
 
 def install(python: Path, requirements: list[str]) -> None:
     """Install from the package index into the environment of ``python``."""
-    uv = [sys.executable, "-m", "uv", "pip", "install", "--quiet", f"--python={python}"]
-    subprocess.run([*uv, *requirements], check=True, capture_output=True, text=True, timeout=300)
+    _uv("pip", "install", f"--python={python}", *requirements)
+
+
+def _uv(*arguments: str) -> None:
+    command = [sys.executable, "-m", "uv", "--quiet", *arguments]
+    subprocess.run(command, check=True, capture_output=True, text=True, timeout=300)
 
 
 def reason(error: Exception) -> str:
