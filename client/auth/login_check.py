@@ -28,7 +28,8 @@ from ..runtime.flow import Stub
 
 OWN_SHARE: Final = 3 / 4
 OTHER_SHARE: Final = 1 / 4
-"""The time limits of rules 1 and 2, as shares of the login's age. Busy members differ by less."""
+"""The time limits of rules 1 and 2 beyond a round trip, as shares of the login's age. Busy members
+differ by less."""
 MIN_OTHER_SHARE: Final = 1 / 30
 """The share that counts as prompt at any distance. Where logins queue up, a check takes longer."""
 PAUSE_SHARE: Final = 1 / 4
@@ -87,21 +88,26 @@ class LoginChecks:
     def _others(self, connection: Stub) -> list[Stub]:
         return [each for each in self._connections() if each is not connection]
 
+    def _round_trip(self) -> float:
+        """Return the fastest response time, unless it is so long that it may include a queue."""
+        cluster = self._budget.cluster
+        is_prompt = cluster.round_trip_seconds <= cluster.prompt_seconds
+        return cluster.round_trip_seconds if is_prompt else 0.0
+
     def _check(self, own: Stub, other: Stub, age: float, *, may_have_proxy: bool) -> None:
         """Apply the rules to a login of this age."""
         began, clock = self._checked_at, self._dispatcher.clock
         tries = PROXY_TRIES if may_have_proxy else 1
         cluster = self._budget.cluster
-        idle_seconds = IDLE_SECONDS
-        if cluster.round_trip_seconds <= cluster.prompt_seconds:  # or else it may include a queue
-            idle_seconds += tries * SLOWDOWN_MULTIPLE * cluster.round_trip_seconds
-        prompt_seconds = min(OTHER_SHARE * age, cluster.prompt_seconds)
-        prompt_seconds = max(prompt_seconds, MIN_OTHER_SHARE * age)
 
         def check_other(has_failed: bool) -> None:
+            round_trip = self._round_trip()  # a new client may only just have measured it
             if has_failed:
-                self._find(True, other, prompt_seconds, min(tries, 2), conclude)
+                seconds = min(round_trip + OTHER_SHARE * age, cluster.prompt_seconds)
+                seconds = max(seconds, MIN_OTHER_SHARE * age)
+                self._find(True, other, seconds, min(tries, 2), conclude)
             else:
+                idle_seconds = IDLE_SECONDS + tries * SLOWDOWN_MULTIPLE * round_trip
                 conclude(age >= MIN_IDLE_AGE_SECONDS and clock() - began <= idle_seconds)
 
         def conclude(is_stuck: bool) -> None:
@@ -111,7 +117,7 @@ class LoginChecks:
                 self._stuck_at = began
                 self._dispatcher.announce()
 
-        self._find(False, own, OWN_SHARE * age, tries, check_other)
+        self._find(False, own, self._round_trip() + OWN_SHARE * age, tries, check_other)
 
     def _find(
         self,

@@ -255,7 +255,8 @@ class Race:
         """
         if self._logins and not self._is_approved and (waiting := self._waiting()):
             last = waiting[-1]
-            if now + MIN_ATTEMPT_SECONDS < (check_at := (last.sent_at + due_at) / 2):
+            check_at = last.sent_at + max((due_at - last.sent_at) / 2, STALL_SECONDS)
+            if now + MIN_ATTEMPT_SECONDS < check_at:
                 return check_at
             self._logins.examine(last.call.subchannel, last.sent_at)
         return inf

@@ -167,13 +167,16 @@ async def test_a_login_escapes_a_hung_member(cluster, connect, route, settings):
     member.resume()
 
 
-@pytest.mark.parametrize(("hung_logins", "seconds"), [(1, 1.2), (2, 2.2), (3, 4.4)])
+@pytest.mark.parametrize(
+    ("hung_logins", "round_trip", "seconds"),
+    [(1, 0, 1.2), (2, 0, 2.2), (3, 0, 4.4), (1, 0.15, 1.7)],
+)
 async def test_checks_do_not_delay_the_retries_of_a_login_behind_a_proxy(
-    cluster, connect, monkeypatch, hung_logins, seconds
+    cluster, connect, monkeypatch, hung_logins, round_trip, seconds
 ):
     def check_quorum(_checks, _connection, timeout, then):
-        checks.append(passes := len(checks) % 2 == 1)
-        asyncio.get_running_loop().call_later(0.001 if passes else timeout, then, passes)
+        checks.append(passes := len(checks) % 2 == 1 and round_trip < timeout)
+        asyncio.get_running_loop().call_later(round_trip if passes else timeout, then, passes)
 
     async def choose(request):
         if is_login := request.path.endswith("/Authenticate"):
@@ -184,6 +187,7 @@ async def test_checks_do_not_delay_the_retries_of_a_login_behind_a_proxy(
     await enable_auth(cluster)
     proxy, hung, leader = cluster.grpc_balancer(), followers(cluster)[0], cluster.leader()
     logins, checks, forward = [], [], proxy._forward
+    cluster.delay(cluster.app, proxy, round_trip / 2)
     monkeypatch.setattr(Checks, "_check_quorum", check_quorum)
     forget_token(etcd := await warm(connect(proxy.endpoint, **ROOT)))
     monkeypatch.setattr(proxy, "_forward", choose)
