@@ -28,6 +28,7 @@ def test_the_documented_example_runs(pytester: pytest.Pytester) -> None:
 
 
 @pytest.mark.usefixtures("default_transport")
+@pytest.mark.timeout(600)  # a thorough run simulates 20 seeds, on a third of a core
 def test_the_documented_seed_exposes_the_unfenced_write_and_fencing_fixes_it(pytester):
     page = PAGE.read_text()
     unfenced, test, fenced = (code for code, name in FILE.findall(page) if "invoices" in name)
