@@ -497,6 +497,7 @@ BUGS = {
         "load.logins",
         all_of(suffers("overload", variant="restart", seconds=8), lambda plan, _: plan.user),
         returning("client.auth.login_check.LoginChecks.is_stuck", value=True),
+        returning("client.auth.login_check.LoginChecks.examine", value=None),
         *without_a_budget,
         seeds=OVERLOAD_SEEDS,
     ),
