@@ -5,8 +5,6 @@ The source directories are at the top of the repository and are installed inside
 the symlinks, because zip archives and Git's default settings on Windows turn them into text files.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The actions that a balancer asks its driver to execute."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple, TypeAlias
 

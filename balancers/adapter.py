@@ -1,7 +1,5 @@
 """One interface for drivers: a balancer of the original interface, presented as request-aware."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final, cast
 

@@ -34,8 +34,6 @@ The built-in policies use different parts of the interface:
 - ``health_aware`` is request-aware and uses everything.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple, Protocol, TypeAlias

@@ -22,8 +22,6 @@ end a stall that has silenced the streams too, which is all the evidence that an
 First attempts and due lease renewals never ask the budget.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum, auto
 from math import inf

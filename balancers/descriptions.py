@@ -1,7 +1,5 @@
 """The descriptions of requests, outcomes and members that a balancer receives."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import Enum, IntEnum, auto
 from typing import NamedTuple, Protocol, TypeAlias

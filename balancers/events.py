@@ -1,7 +1,5 @@
 """The events that a driver reports to its balancer."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias

@@ -1,7 +1,5 @@
 """Compatibility with pickles of dataclasses that have gained fields since."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import MISSING, fields
 from typing import Any

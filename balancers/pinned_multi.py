@@ -8,8 +8,6 @@ The sources are etcd's client design notes ("clientv3-grpc1.0") and the released
 on the effect of an error, so ``on_error`` offers both behaviors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Any, Final

@@ -16,8 +16,6 @@ the hold time, and a partitioned member stays pinned until a call fails on it. T
 etcd's client design notes ("clientv3-grpc1.7") and the released code.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

@@ -5,8 +5,6 @@ leadership and failed calls have no effect. The sources are etcd's client design
 ("clientv3-grpc1.23") and grpc-go's balancer/roundrobin.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from random import Random
 

@@ -1,7 +1,5 @@
 """The definitions of "overdue" and "overloaded", which routing and racing share."""
 
-from __future__ import annotations
-
 from math import inf
 from typing import Final
 

@@ -5,8 +5,6 @@ simulation replaces both for its own threads, so it patches nothing and affects 
 Only the durations in spans and in the server's metrics stay real.
 """
 
-from __future__ import annotations
-
 import os
 import queue
 import select

@@ -4,8 +4,6 @@ The command repeats the way this copy was installed: the same source, installer 
 Installers record the source in ``direct_url.json`` (PEP 610).
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

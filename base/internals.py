@@ -1,7 +1,5 @@
 """The check for undocumented parts of other libraries, which any of their releases may change."""
 
-from __future__ import annotations
-
 
 def require(library: str, owner: object, *names: str) -> None:
     """Raise ``RuntimeError`` unless an object of a library has all of some attributes."""

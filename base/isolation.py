@@ -3,8 +3,6 @@
 Subprocesses inherit it through one environment variable, so their clients are isolated too.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import Any, Final

@@ -5,8 +5,6 @@ A module that uses this also imports the same names under ``TYPE_CHECKING``, for
 editors. An annotation such as ``lazy.Lock`` still works with ``typing.get_type_hints``.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Mapping
 from importlib import import_module

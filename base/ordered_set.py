@@ -1,7 +1,5 @@
 """A set with a reproducible iteration order."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 

@@ -3,8 +3,6 @@
 Listing imports no benchmark, so it needs only the standard library.
 """
 
-from __future__ import annotations
-
 import difflib
 import runpy
 import sys

@@ -1,7 +1,5 @@
 """The entry point of ``pinwheel`` and ``python -m etcd_pinwheel.cli``."""
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

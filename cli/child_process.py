@@ -1,7 +1,5 @@
 """Starting the user's command with variables that describe a key."""
 
-from __future__ import annotations
-
 import errno
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Translation of etcdctl's connection flags into client settings."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final

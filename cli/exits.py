@@ -1,7 +1,5 @@
 """etcdctl's exit codes, and the errors that end a command."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..base.text.escaping import escape_line

@@ -4,8 +4,6 @@ etcdctl accepts ``--prefix=true`` and ``-w=json``, and takes global options befo
 command. click does neither, so every command derives from :class:`GoFlags`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final

@@ -1,7 +1,5 @@
 """Client-side enforcement of ``--max-request-bytes``."""
 
-from __future__ import annotations
-
 from google.protobuf.message import Message
 
 from ..client.interceptors import Call, Interceptor

@@ -1,7 +1,5 @@
 """Import support for a custom balancing policy or settings model in the working directory."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

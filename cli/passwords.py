@@ -1,7 +1,5 @@
 """Password input from a pipe, a file or a terminal. No message contains the password."""
 
-from __future__ import annotations
-
 import sys
 import unicodedata
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 A subcommand's module is imported on first use, to keep startup fast.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import warnings

@@ -1,7 +1,5 @@
 """Installation hint for commands that need the bundled server's dependencies."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """The state of one command: its flags, its clients and its output."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Signal handling for commands that must clean up, such as by releasing a lock."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Callable, Iterator, Mapping

@@ -3,8 +3,6 @@
 A script and passwords may share the input, so nothing is consumed beyond the current line.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from functools import lru_cache

@@ -5,8 +5,6 @@ then trusts exactly that certificate for one of the names in it. The traffic is 
 man in the middle who is already in place can read it.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 from contextlib import suppress

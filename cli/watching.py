@@ -1,7 +1,5 @@
 """A watch that yields protobuf responses, which etcdctl's output formats require."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Self
 

@@ -4,8 +4,6 @@ Each validator returns the value, or raises InvalidArgument with the argument's 
 that it accepts.
 """
 
-from __future__ import annotations
-
 import math
 import operator
 import re

@@ -5,8 +5,6 @@ To write a custom policy, use this module and :mod:`etcd_pinwheel.balancers`. A 
 point in the group ``etcd_pinwheel.balancers``. See docs/load-balancing/custom.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random

@@ -1,7 +1,5 @@
 """Immutable results of bulk operations."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, overload

@@ -1,7 +1,5 @@
 """A client's settings as one validated, immutable object. ``config_sources`` reads them."""
 
-from __future__ import annotations
-
 import math
 import os
 import sys

@@ -7,8 +7,6 @@ The accepted forms are ``host:port``, ``host`` (port 2379), ``http://host:port``
 As in etcdctl, an endpoint without a scheme uses TLS only if it or the client has TLS settings.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Container, Iterable, Mapping

@@ -55,8 +55,6 @@ safe to retry.
 Transport exceptions are never raised directly. They are available as ``__cause__``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn
 

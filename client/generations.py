@@ -1,6 +1,4 @@
 """The former path of balancing.py."""
 
-from __future__ import annotations
-
 from .balancing import *  # noqa: F403
 from .balancing import __all__ as __all__

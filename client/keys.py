@@ -1,7 +1,5 @@
 """Conversion of key, value, range and lease arguments to their wire representation."""
 
-from __future__ import annotations
-
 from typing import Final, Protocol, TypeAlias, runtime_checkable
 
 from .arguments import INT64_MAX, INT64_MIN, flag

@@ -1,7 +1,5 @@
 """Validation of gRPC metadata, so that a name or a value cannot inject a header."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping

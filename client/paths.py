@@ -4,8 +4,6 @@ A client reopens its files and sockets long after it was created, when the appli
 changed its working directory or its user. So each path is resolved once, when the client gets it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

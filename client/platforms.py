@@ -3,8 +3,6 @@
 Every client imports this module, so slow imports are inside the functions that need them.
 """
 
-from __future__ import annotations
-
 import errno
 import io
 import mmap

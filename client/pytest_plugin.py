@@ -3,8 +3,6 @@
 Every pytest run loads this module, so it imports the clients and asyncio only on first use.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import AsyncIterator, Iterator
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Redirection of clients to the test server of ``pytest --etcd-isolate``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any, Final

@@ -4,8 +4,6 @@ Run ``python client/regenerate.py``. With ``--check``, it only reports outdated 
 in client/sync/drivers are written by hand, because threads and event loops differ there.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

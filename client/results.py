@@ -1,7 +1,5 @@
 """Immutable results of key-value operations. Keys and values are bytes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, overload

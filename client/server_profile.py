@@ -1,7 +1,5 @@
 """The kinds of server that implement etcd's API, and how to recognize them."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 from ..protos.etcdserverpb import ResponseHeader

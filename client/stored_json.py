@@ -1,7 +1,5 @@
 """JSON values in etcd, which any application may have written."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ A loaded timestamp must be a plain ``datetime``, because libraries such as sqlit
 subclasses. A ``datetime`` has no room for its text, so this module records the text by identity.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from datetime import date
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The formats of etcd's tokens, and tokens that the application puts into metadata."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

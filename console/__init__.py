@@ -4,8 +4,6 @@
 as a standalone server. Both require the ``console`` extra.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..base.extras import install

@@ -5,8 +5,6 @@ The console therefore uses it only through a separate client, for status and mai
 and does not take every failure there as proof that the member is down.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress

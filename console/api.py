@@ -9,8 +9,6 @@
     POST api/SCREEN/NAME        an action or its preview; absent from a read-only console
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The console as an ASGI application."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Line-based diffs of two texts. No I/O."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from difflib import SequenceMatcher

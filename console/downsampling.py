@@ -1,7 +1,5 @@
 """Downsampling of notes with a bounded error in revision times. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 from typing import Final

@@ -4,8 +4,6 @@ An error has a coarse ``kind``, which determines the HTTP status, and a specific
 selects the message in page/text/*/errors.js.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from http import HTTPStatus
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Server-sent events for one page."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import signal

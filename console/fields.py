@@ -1,7 +1,5 @@
 """Parsing and type checks for request bodies."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

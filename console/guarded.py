@@ -1,7 +1,5 @@
 """Compare-and-swap writes, batched into transactions."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """JSON serialization for the page."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass

@@ -1,7 +1,5 @@
 """Ranges of keys: a single key, a prefix or the whole keyspace."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Lease IDs and remaining TTLs. Each TTL costs a request, so only visible rows are polled."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Final

@@ -4,8 +4,6 @@ Masking keeps secrets out of screen shares and screenshots. It is not access con
 read a key in etcd can reveal its value.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final, TypeAlias

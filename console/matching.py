@@ -1,7 +1,5 @@
 """Searchable entries, and case-insensitive matching of a query against them. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

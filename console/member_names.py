@@ -1,7 +1,5 @@
 """Member labels, shared so that every screen identifies a member the same way."""
 
-from __future__ import annotations
-
 
 def member_label(name: str, member_id: int) -> str:
     """Return the member's name verbatim, or its ID in hex if it has no name.

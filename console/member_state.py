@@ -1,7 +1,5 @@
 """Member states, derived from the status responses of all members. No I/O."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

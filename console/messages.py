@@ -1,7 +1,5 @@
 """Messages to the page: a view, and the data that the timeline needs."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Mapping

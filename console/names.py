@@ -5,8 +5,6 @@ Invisible and bidirectional control characters become ``\\u202e``, invalid UTF-8
 key's own trailing slash becomes ``\\x2f``. A trailing or repeated space becomes ``\\x20``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from typing import Final

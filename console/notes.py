@@ -5,8 +5,6 @@ in a small file. Times between two notes are interpolated. Revisions from before
 from a gap in which no console ran, have no known time.
 """
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence

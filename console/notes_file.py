@@ -7,8 +7,6 @@
     {"time": 1798222810.5, "revision": 5117420}
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import os

@@ -1,7 +1,5 @@
 """The page's static files, loaded from the package."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from importlib.resources import files
 from importlib.resources.abc import Traversable

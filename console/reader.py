@@ -1,7 +1,5 @@
 """The read-only view of a client that screens use."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Paged reads of many keys, with bounded response sizes."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import AsyncIterator, Mapping
 from typing import Final

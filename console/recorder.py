@@ -1,7 +1,5 @@
 """Background recording of revisions and member roles, even while no page is open."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

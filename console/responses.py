@@ -1,7 +1,5 @@
 """JSON responses for results and errors."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from functools import wraps
 from typing import Any, TypeAlias

@@ -3,8 +3,6 @@
 Python chooses a sentence by its key, and the page looks up the wording in page/text/.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import TypeAlias
 

@@ -1,7 +1,5 @@
 """The standalone application that ``pinwheel console`` serves."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager

@@ -4,8 +4,6 @@ Only syntax matters, so custom YAML tags and multiple documents are valid. YAML 
 stream of parser events, which never expands an alias or constructs an object.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -3,8 +3,6 @@
 A position is a revision, or a time from :func:`.sentences.when`. The page converts it to pixels.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias

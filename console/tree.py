@@ -1,7 +1,5 @@
 """The keys as a tree of prefixes, read one level at a time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The read-only context from which a screen builds one view."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """A user of the console."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from time import monotonic
 from typing import Any

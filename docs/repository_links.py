@@ -4,8 +4,6 @@ Pages link to source files and examples by relative path, which works in the rep
 site, these links point to ``extra.source_url``, or to the local checkout if that is not set.
 """
 
-from __future__ import annotations
-
 import logging
 from pathlib import Path
 from urllib.parse import quote, unquote, urlsplit

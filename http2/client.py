@@ -5,8 +5,6 @@ written, or the server reported it as unprocessed, with a GOAWAY below its ID. T
 same for REFUSED_STREAM, but HAProxy also sends it after losing a forwarded request's server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import ClassVar, Final, NamedTuple
 

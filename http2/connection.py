@@ -9,8 +9,6 @@ write. server.py and client.py add what only one side does. The rules:
 - frames that only cost work are limited by :class:`FloodBudget`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import ClassVar, Final

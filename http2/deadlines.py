@@ -1,7 +1,5 @@
 """The deadlines of all calls, on one timer."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 from typing import Final, Protocol

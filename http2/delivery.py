@@ -1,7 +1,5 @@
 """The delivery state of a failed request."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 

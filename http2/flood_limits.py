@@ -1,7 +1,5 @@
 """Limits against floods of frames that are cheap to send and cost the server work."""
 
-from __future__ import annotations
-
 from typing import Final
 
 _PING_STRIKES: Final = 2

@@ -3,8 +3,6 @@
 Source: grpc/doc/PROTOCOL-HTTP2.md. The error texts are those of grpc-go, which etcd uses.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re

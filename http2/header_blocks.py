@@ -5,8 +5,6 @@ decoded headers are cached by the bytes of their block, until the table changes.
 not use the table, so that its blocks are constants.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 

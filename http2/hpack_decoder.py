@@ -5,8 +5,6 @@ decoded. The hpack package's decoder costs more than the rest of a get, so only 
 its Huffman code are used here.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final, TypeAlias
 

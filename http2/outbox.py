@@ -1,7 +1,5 @@
 """The frames to write, with flow control: data is sent only as the peer's windows allow."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The server's side of an HTTP/2 connection: it is asked for streams."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import ClassVar, Final, Protocol
 

@@ -1,7 +1,5 @@
 """One HTTP/2 stream: the state of both directions, and its events."""
 
-from __future__ import annotations
-
 from collections import deque
 
 

@@ -1,7 +1,5 @@
 """The progress of a message that takes a while to transfer."""
 
-from __future__ import annotations
-
 
 class Transfer:
     """One message's progress. Times are in seconds on the connection's clock."""

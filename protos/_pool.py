@@ -5,8 +5,6 @@ Why private: protobuf's default pool is one per process, and two packages that b
 rather than generated modules: those check the runtime's version against protoc's at import.
 """
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

@@ -8,8 +8,6 @@ Source: etcd's api/v3rpc/rpctypes/error.go (3.6 codes), the mapping in
 server/etcdserver/api/v3rpc/util.go, and probes of a real etcd 3.5.1.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final

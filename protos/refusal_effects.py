@@ -6,8 +6,6 @@ two mappings, with the place in etcd's source that determines its effect (under 
 releases back to 3.4 agree).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

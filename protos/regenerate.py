@@ -6,8 +6,6 @@
 Needs grpcio-tools (the ``dev`` extra); users of the package do not.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import tempfile
@@ -27,8 +25,6 @@ globals().update(names_of("{package}"))
 '''
 
 RPCS_HEAD = '''"""Every RPC of the API, with path and types; regenerate.py writes this file."""
-
-from __future__ import annotations
 
 import copyreg
 from typing import Any, Final

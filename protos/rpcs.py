@@ -1,7 +1,5 @@
 """Every RPC of the API, with path and types; regenerate.py writes this file."""
 
-from __future__ import annotations
-
 import copyreg
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ Without a command, it runs the server. ``restore`` creates a data directory from
 The exit code is 0 for a clean shutdown, 1 for a failure and 2 for an invalid configuration.
 """
 
-from __future__ import annotations
-
 import io
 import sys
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ connection, it leaves the socket to the garbage collector. If it is closed durin
 it still opens the connection afterwards.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import logging

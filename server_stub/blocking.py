@@ -1,7 +1,5 @@
 """Cancellation-safe execution of blocking work in a thread."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Checks on client certificates beyond chain validation: allowed names and revocation."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv6Address, ip_address

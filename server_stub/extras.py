@@ -1,7 +1,5 @@
 """The installation hint for the ``server`` extra."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..base.extras import install

@@ -4,8 +4,6 @@ A member's state is derived from all of its active faults, so the end of one fau
 another. For example, a rolling restart does not start a member that another fault has killed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Latency histograms for metrics."""
 
-from __future__ import annotations
-
 import math
 import time
 from bisect import bisect_left

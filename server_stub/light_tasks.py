@@ -5,8 +5,6 @@ would cost two event loop callbacks. A :class:`LightTask` starts at once, and al
 futures of one :class:`Wakeups` resume in a single callback.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any

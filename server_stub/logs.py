@@ -1,7 +1,5 @@
 """Structured logging for the server, configured by etcd's ``--log-*`` flags."""
 
-from __future__ import annotations
-
 import json
 import logging
 import sys

@@ -1,7 +1,5 @@
 """The hook through which a simulation counts and charges a member's work for clients."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable
 from contextvars import ContextVar

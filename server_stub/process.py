@@ -1,7 +1,5 @@
 """The server as a process, with logging, signal handling and systemd notification."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging

@@ -1,7 +1,5 @@
 """A race between some work and the condition that cancels it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable
 from typing import Any

@@ -1,7 +1,5 @@
 """Rate-limited logging for errors that clients and peers can trigger repeatedly."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """Self-signed certificates for ``--auto-tls``, ``--peer-auto-tls`` and local clusters."""
 
-from __future__ import annotations
-
 import ipaddress
 import logging
 import os

@@ -1,7 +1,5 @@
 """The embeddable server: a member and its client ports, on a running event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import ssl

@@ -7,8 +7,6 @@ No other server module tests the platform. psutil and filelock are imported on u
 # basedpyright checks all platforms at once, and does not match a conditional import to its uses.
 # pyright: reportPossiblyUnboundVariable=false
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """TLS contexts for the client and peer ports, with certificate reloading."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import ssl

@@ -1,7 +1,5 @@
 """The public class of the ``health_aware`` policy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from random import Random

@@ -11,8 +11,6 @@ stays out for a minimum time. A member that lost its connection serves as soon a
 because etcd accepts clients only once it has a leader.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import inf
 from random import Random

@@ -1,7 +1,5 @@
 """The health of one member, as a state machine. detector.py supplies the triggers."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from math import inf
 from random import Random

@@ -1,7 +1,5 @@
 """Latency estimates. Each expires, so that no decision rests on old evidence."""
 
-from __future__ import annotations
-
 from ..api import PickInfo, RequestKind
 from ..timing import MEMORY_SECONDS, Estimate, overdue_after
 from .options import (

@@ -23,8 +23,6 @@ write then cuts its preferred share by half or more. The share returns within se
 client, and within minutes for a quiet one, so that a fleet does not come back all at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import Enum, auto
 from math import inf

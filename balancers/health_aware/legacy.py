@@ -5,8 +5,6 @@ the bridge keeps the description while the request passes through the subclass. 
 calls them directly describes nothing, so its requests count as small reads.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The members as their requests show them, and the pools that picks choose from."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf
 

@@ -1,7 +1,5 @@
 """The options and tuning constants of the ``health_aware`` policy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, fields
 from math import isfinite

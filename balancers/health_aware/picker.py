@@ -14,8 +14,6 @@ latencies and Raft terms, is fed by the successes that it declines. Those are th
 its expiry, and the one that ends the wait for a quorum, about once per round trip.
 """
 
-from __future__ import annotations
-
 from math import inf
 
 from ..api import Endpoint, PickInfo, RequestKind, ResponseHeader

@@ -1,7 +1,5 @@
 """The dispatch of events, picks and outcomes to the parts of the policy."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from math import inf
 from random import Random

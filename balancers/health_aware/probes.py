@@ -7,8 +7,6 @@ If almost nothing succeeds, the cause is an overload or the client itself, and p
 it. Probes are therefore postponed while responses are slow, and the budget has to allow them.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import inf
 from random import Random

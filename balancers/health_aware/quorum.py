@@ -18,8 +18,6 @@ one arrives, the search widens only after that much time. Once a majority is sil
 to allow each further check.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import inf
 from random import Random

@@ -17,8 +17,6 @@ writes are stuck. The first few candidates then look for another member anyway. 
 may be that slow, so the client tries this at most every few seconds.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from math import inf
 from random import Random

@@ -13,8 +13,6 @@ Rule 4: lateness. A member that keeps requests waiting for unusually long gets n
 another member is responsive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 from random import Random

@@ -9,8 +9,6 @@ probably busy accepting other clients, so the other endpoints follow several sec
 Rule 3: need. They follow sooner if an endpoint fails, or if no member responds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import Enum, auto
 from math import inf

@@ -19,8 +19,6 @@ Rule 4: consolidation. Several hosts take turns, which delays the detection. So 
 routine check, the streams on the other members move to that host.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from math import inf
 from random import Random

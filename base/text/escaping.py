@@ -7,8 +7,6 @@ characters in such text, a newline forges a log line, and a shell runs ``$(...)`
 bidirectional overrides, line separators, invisible characters and lone surrogates.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -3,8 +3,6 @@
 The parsers raise ``ValueError`` with a reason for the caller to include in its message.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from decimal import Decimal

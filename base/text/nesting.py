@@ -4,8 +4,6 @@ Most code that handles parsed data is recursive, including ``copy``, ``json`` an
 check at the entrance keeps a small, deeply nested document from raising RecursionError there.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

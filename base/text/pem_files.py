@@ -4,8 +4,6 @@ OpenSSL does not find a block that is indented, follows a byte-order mark or is 
 errors do not name the file. This module rebuilds each block and validates it first.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import ssl

@@ -3,8 +3,6 @@
 Notepad writes a byte-order mark (BOM), and Windows PowerShell redirects output as UTF-16.
 """
 
-from __future__ import annotations
-
 import codecs
 import errno
 import io

@@ -4,8 +4,6 @@ The specification and etcd allow a tab after a name, inside a string and before 
 ruamel.yaml rejects it. Only indentation must use spaces.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from ruamel.yaml.reader import Reader

@@ -4,8 +4,6 @@ Each scenario runs with the members' addresses, behind a DNS name and behind a l
 takes about ten minutes. Exits with 1 if a threshold is exceeded or a run cannot be measured.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Write the results of the failover benchmark into its pages in docs/benchmarks/."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The routing targets of ``health_aware``: the plan that measures them, and their table."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final

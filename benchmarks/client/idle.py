@@ -4,8 +4,6 @@ Takes about 11 minutes, and needs Go. Each client holds a watch without events a
 The clients first wait until their probes have reached a steady rate.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import subprocess

@@ -7,8 +7,6 @@ lease counts as lost if the client reports it lost, or if the leader no longer l
     python -m benchmarks leases [--leases 2000] [--ttl 10] [--round-trip-ms 20] [--server etcd]
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import multiprocessing

@@ -5,8 +5,6 @@ the members count RPCs and logins, and the workers count the TCP connections tha
 Exits with 1 if health_aware exceeds a threshold or a run cannot be measured.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Mapping, Sequence

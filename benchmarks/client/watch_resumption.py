@@ -5,8 +5,6 @@ and stops when every watch has delivered an event that was written during the ou
 includes the backoff and the new connection.
 """
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import sys

@@ -4,8 +4,6 @@ This is `pinwheel bench failover` plus options for maintainers: it can compare o
 clients and update the docs. It is not installed with the package.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """The audit that compares a client's acknowledged writes and events with the store."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Run a plan, print its results and save them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The chart: the outcome of requests over time, with a panel for each policy and fault."""
 
-from __future__ import annotations
-
 import warnings
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence

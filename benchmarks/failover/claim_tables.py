@@ -1,7 +1,5 @@
 """The tables of ``--claims``: a summary for the terminal, and the details for a Markdown file."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import groupby
 from typing import Final

@@ -4,8 +4,6 @@ The claims about the three historical policies come from etcd's client design no
 them clientv3-grpc1.0, clientv3-grpc1.7 and clientv3-grpc1.23.
 """
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The clients that a run compares: balancing policies with their settings."""
 
-from __future__ import annotations
-
 import traceback
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace

@@ -1,7 +1,5 @@
 """The comparison table: three measures for each fault and policy."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest

@@ -1,7 +1,5 @@
 """A DNS name for a local cluster."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Sequence
 from contextlib import AbstractContextManager

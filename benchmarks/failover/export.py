@@ -1,7 +1,5 @@
 """The raw results as JSON, down to single requests. Scripts read it, so field names are stable."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The built-in scenarios, which ``--fault`` selects by name."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """A fleet's load on the cluster over time, for the terminal and as an image."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import accumulate
 from math import ceil

@@ -1,7 +1,5 @@
 """The quantities that are computed from a fleet's outcome."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from math import inf

@@ -1,7 +1,5 @@
 """A fleet that is divided among worker processes, because one Python process uses one core."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait

@@ -1,7 +1,5 @@
 """A worker with many clients, which share the requests and each hold a watch and a lease."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """Additional measures for particular faults, beyond those of the comparison table."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from textwrap import fill
 from typing import Final

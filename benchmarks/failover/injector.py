@@ -1,7 +1,5 @@
 """The execution of a scenario's timeline, which is the same for live and simulated runs."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Sequence
 from contextlib import suppress

@@ -9,8 +9,6 @@ The protocol is one line per message on the worker's stdin and stdout:
    its recording and exits.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field

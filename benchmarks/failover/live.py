@@ -1,7 +1,5 @@
 """The testbed for real time. Members and workers are processes."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

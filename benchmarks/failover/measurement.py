@@ -3,8 +3,6 @@
 The clients of one cluster experience the same faults at the same time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys

@@ -1,7 +1,5 @@
 """The quantities that are computed from one client's outcome. None means not measurable."""
 
-from __future__ import annotations
-
 import statistics
 from bisect import bisect_left
 from collections import Counter

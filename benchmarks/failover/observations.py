@@ -1,7 +1,5 @@
 """Text summaries of a run. Every statement is computed from the recordings."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Final

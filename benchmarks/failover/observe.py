@@ -1,7 +1,5 @@
 """Samplers for a worker's sockets, endpoint states and log events."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """The benchmark's plan: scenarios, clients, repeats and the estimated duration."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Mapping, Sequence

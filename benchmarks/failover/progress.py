@@ -1,7 +1,5 @@
 """Progress output: a bar on a terminal, and plain lines anywhere else."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The generated schedules of ``--fault random``."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 from typing import Final

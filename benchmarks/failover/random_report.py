@@ -1,7 +1,5 @@
 """The report of ``--fault random``: totals for each policy, and the worst schedule."""
 
-from __future__ import annotations
-
 import shlex
 import statistics
 from pathlib import Path

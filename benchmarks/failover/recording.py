@@ -4,8 +4,6 @@ Times are in seconds since the load began. Other clients' environments import th
 needs only the standard library.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace

@@ -1,7 +1,5 @@
 """The results of a benchmark: one outcome per fault, client and repeat."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from math import inf

@@ -1,7 +1,5 @@
 """One run of a scenario, in real or in virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

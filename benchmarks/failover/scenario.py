@@ -3,8 +3,6 @@
 The field names are the keys of a scenario file. Times are in seconds since the load began.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final

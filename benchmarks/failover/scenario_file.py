@@ -1,7 +1,5 @@
 """Scenarios as TOML files."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """The valid values and the limits of scenarios, for both files and command-line options."""
 
-from __future__ import annotations
-
 import reprlib
 import unicodedata
 from collections.abc import Callable, Collection, Mapping

@@ -1,7 +1,5 @@
 """The testbed for virtual time. The members and the clients are hosts of one simulation."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -4,8 +4,6 @@ The first argument is a file with the seconds to add to each fsync of the write-
 arguments are the server's flags.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from pathlib import Path

@@ -3,8 +3,6 @@
 Members are identified by name.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from itertools import combinations, cycle

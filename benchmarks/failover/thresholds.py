@@ -1,7 +1,5 @@
 """The comparison of results with a scenario's thresholds."""
 
-from __future__ import annotations
-
 from dataclasses import asdict, dataclass
 from math import inf
 from typing import Final

@@ -1,7 +1,5 @@
 """Detailed timelines for ``--claims``: one image per fault, with a dot for every request."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

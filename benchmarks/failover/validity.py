@@ -1,7 +1,5 @@
 """Detection of live runs whose results describe an overloaded machine instead of a policy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise

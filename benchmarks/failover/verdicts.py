@@ -1,7 +1,5 @@
 """Evaluation of the claims against the results."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum

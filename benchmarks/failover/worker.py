@@ -5,8 +5,6 @@ or duplicated. Every get reads the newest acknowledged key, which detects stale 
 describes the protocol with the parent.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """The program of a worker process, whose argument is the path of its job."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

@@ -1,7 +1,5 @@
 """The parent's handle on a worker process."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

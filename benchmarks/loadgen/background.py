@@ -1,7 +1,5 @@
 """Open loops that run for the duration of an ``async with`` block."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

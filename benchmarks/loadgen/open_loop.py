@@ -3,8 +3,6 @@
 An outage therefore costs as many requests as it would cost a service whose traffic keeps coming.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Statistics over recorded requests: failures, gaps and latencies."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

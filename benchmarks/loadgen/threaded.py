@@ -1,7 +1,5 @@
 """An open-loop load for blocking clients, for measuring the length and cost of an outage."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterable

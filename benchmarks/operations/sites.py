@@ -4,8 +4,6 @@ Takes about a minute. Proxies delay the traffic between members, and each client
 as its member. Fsync is disabled, so the results show only the cost of the network.
 """
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import sys

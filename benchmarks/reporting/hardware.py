@@ -1,7 +1,5 @@
 """The machine and software versions that a benchmark ran on."""
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -3,8 +3,6 @@
 They have their own background, so they stay readable on a dark page.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from io import StringIO

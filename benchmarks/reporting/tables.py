@@ -1,7 +1,5 @@
 """Result tables, rendered for the terminal or as Markdown."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

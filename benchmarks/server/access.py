@@ -6,8 +6,6 @@ requests are sent over plain gRPC, over gRPC with a user's token, and as JSON.
     python -m benchmarks access [--rounds 5] [--seconds 1] [--write-docs]
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import json

@@ -14,8 +14,6 @@ Each random key has one version. Anonymous memory is sampled after every large p
 during the restart is the kernel's VmHWM.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import json

@@ -7,8 +7,6 @@ same kind of request.
     python -m benchmarks pauses [--keys 500000] [--members 1] [--only etcd-pinwheel] [--write-docs]
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess

@@ -6,8 +6,6 @@ server is imported. The bundled server (in-process and as subprocesses) and etcd
     python -m benchmarks startup [--runs 5] [--write-docs]
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import resource

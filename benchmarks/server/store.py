@@ -6,8 +6,6 @@ and compacts. It counts the bytes that the server passes to write calls, so it n
     python -m benchmarks store [--keys 2000 200000] [--value-bytes 100] [--write-docs]
 """
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import time

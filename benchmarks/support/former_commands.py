@@ -1,7 +1,5 @@
 """Support for the commands of earlier releases, such as ``python -m benchmarks.throughput``."""
 
-from __future__ import annotations
-
 import importlib.util
 from importlib.machinery import ModuleSpec
 from typing import Final

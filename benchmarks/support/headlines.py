@@ -1,7 +1,5 @@
 """The README's headline results, which repeat figures of the benchmark pages."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path

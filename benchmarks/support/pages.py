@@ -4,8 +4,6 @@ The README repeats the headline results. Writing a page also updates the README,
 benchmarks pages`` updates only the README.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

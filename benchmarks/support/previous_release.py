@@ -1,7 +1,5 @@
 """The source tree and the bundled server of an earlier commit."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

@@ -7,8 +7,6 @@ the ETCDS environment variable. An etcd on the PATH also counts, such as Debian'
 COMPARE_WITH selects a release: ``COMPARE_WITH=3.6 pytest tests/interop/differential``.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

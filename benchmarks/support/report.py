@@ -1,7 +1,5 @@
 """Output shared by the benchmarks: terminal tables, number formats and raw results as JSON."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Mapping, Sequence

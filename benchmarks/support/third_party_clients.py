@@ -5,8 +5,6 @@ older protobuf. Each environment is created under ``.venvs/`` on first use. All 
 grpcio version, so that the results compare clients rather than grpcio releases.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A member's memory usage, read from its ``/metrics`` page."""
 
-from __future__ import annotations
-
 import http.client
 import re
 from typing import Final

@@ -1,7 +1,5 @@
 """Multiprocess load generation, because one Python process cannot reach the larger rates."""
 
-from __future__ import annotations
-
 import signal
 import warnings
 from collections.abc import Callable, Iterator

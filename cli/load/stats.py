@@ -1,7 +1,5 @@
 """Write statistics for one process, or merged across several."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ This client may be slower than the cluster. A threshold that is missed because t
 overloaded says nothing about the cluster, so the result is UNDECIDED instead of FAIL.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 from typing import Final

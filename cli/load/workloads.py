@@ -1,7 +1,5 @@
 """The workloads of ``check perf`` and ``check datascale``, with the same sizes as in etcdctl."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Concurrent, rate-limited writers within one process."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Durations and sizes in etcdctl's notation."""
 
-from __future__ import annotations
-
 from typing import Final
 
 _SIZE_UNITS: Final = ("B", "kB", "MB", "GB", "TB", "PB", "EB")

@@ -1,7 +1,5 @@
 """The ``fields`` output format: one line per field, with etcdctl's field names."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Final, TypeAlias
 

@@ -4,8 +4,6 @@ It differs from the protobuf JSON mapping. Field names are those of the .proto f
 64-bit integers are numbers, and a ``oneof`` field is nested in an object named after the ``oneof``.
 """
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from typing import Any, Final

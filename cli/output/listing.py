@@ -1,7 +1,5 @@
 """Output of results that combine several responses, such as the status of each endpoint."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from itertools import compress
 from typing import Any

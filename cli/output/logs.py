@@ -1,7 +1,5 @@
 """Log output of the CLI process."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Standard output in the format that ``--write-out`` selects."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence

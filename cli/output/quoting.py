@@ -1,7 +1,5 @@
 """Bytes as text: Go string literals, hexadecimal, and escaped text for terminals."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

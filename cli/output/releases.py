@@ -1,7 +1,5 @@
 """The etcdctl releases whose output can be reproduced, and the columns and fields they added."""
 
-from __future__ import annotations
-
 from typing import Final
 
 RELEASES: Final = ("3.5", "3.6", "3.7")

@@ -1,7 +1,5 @@
 """The ``simple`` output format for KV and watch responses: one line per key and per value."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Protocol
 

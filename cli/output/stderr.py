@@ -3,8 +3,6 @@
 Commands use these functions instead of ``click.echo(..., err=True)``.
 """
 
-from __future__ import annotations
-
 import os
 
 import click

@@ -1,7 +1,5 @@
 """Text tables in etcdctl's style."""
 
-from __future__ import annotations
-
 import unicodedata
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import repeat

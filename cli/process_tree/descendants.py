@@ -1,7 +1,5 @@
 """Finding and signaling the descendants of a process on POSIX systems."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Process trees below a supervisor, which only Linux supports."""
 
-from __future__ import annotations
-
 import errno
 import marshal
 import os

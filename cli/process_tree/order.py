@@ -6,8 +6,6 @@ that handles the signal may still need its children, such as a pool's workers or
 A shell is the exception, because it runs its trap only after its foreground child has exited.
 """
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Iterable
 from typing import Final

@@ -4,8 +4,6 @@ The command stays in our process group, so the terminal treats both as one job. 
 contain the rest of a pipeline, so the tree is found by ancestry instead.
 """
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """One run of a command under a lock: when to stop its processes, and when the lock can go."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading

@@ -7,8 +7,6 @@ It reports to ``pinwheel`` with one number per line: the command's process ID or
 and later the command's return code.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

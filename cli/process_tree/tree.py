@@ -1,7 +1,5 @@
 """The interface of a process tree on any operating system."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable
 from typing import Any, Protocol
 

@@ -1,7 +1,5 @@
 """Process trees on Windows, which are job objects."""
 
-from __future__ import annotations
-
 import ctypes
 import subprocess
 import sys

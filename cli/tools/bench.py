@@ -1,7 +1,5 @@
 """``pinwheel bench``: benchmarks that start their own local clusters."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``pinwheel doctor``: diagnostics for a cluster and for the client's configuration."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """Loading of the settings models that ``--model APP=MODULE:CLASS`` names."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Output helpers for the tools: format selection, and tables that fit the terminal."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """``pinwheel serve``: the bundled server."""
 
-from __future__ import annotations
-
 import click
 
 

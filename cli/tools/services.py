@@ -1,7 +1,5 @@
 """``pinwheel services``: a listing and a watch of service registrations."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

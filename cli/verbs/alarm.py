@@ -1,7 +1,5 @@
 """The ``alarm`` commands."""
 
-from __future__ import annotations
-
 import click
 
 from ...protos import etcdserverpb as pb

@@ -1,7 +1,5 @@
 """Parsing and validation of the arguments that several commands share."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final

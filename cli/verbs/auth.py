@@ -1,7 +1,5 @@
 """The ``auth`` commands."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import click

@@ -1,7 +1,5 @@
 """Shared code for commands that send one write request and print a confirmation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from google.protobuf.message import Message

@@ -1,7 +1,5 @@
 """The ``check`` commands, which measure a cluster's write performance and memory usage."""
 
-from __future__ import annotations
-
 import math
 import os
 import time

@@ -1,7 +1,5 @@
 """The ``compaction`` command."""
 
-from __future__ import annotations
-
 import click
 
 from ...protos.etcdserverpb import CompactionRequest

@@ -1,7 +1,5 @@
 """The ``defrag`` command."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The ``del`` command."""
 
-from __future__ import annotations
-
 import sys
 import time
 from typing import Any, Final

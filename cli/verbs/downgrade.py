@@ -1,7 +1,5 @@
 """The ``downgrade`` commands, which etcdctl has had since 3.6."""
 
-from __future__ import annotations
-
 import click
 
 from ...protos import etcdserverpb as pb

@@ -1,7 +1,5 @@
 """Fan-out of a request to each of ``--endpoints``, or to every member with ``--cluster``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The ``elect`` command."""
 
-from __future__ import annotations
-
 import click
 
 from ...client.keys import bytes_of

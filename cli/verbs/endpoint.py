@@ -1,7 +1,5 @@
 """The ``endpoint`` commands: each member's status, health and hash."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass

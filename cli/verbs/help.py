@@ -1,7 +1,5 @@
 """The ``help`` command."""
 
-from __future__ import annotations
-
 import click
 
 from ..flags import LocalVerb

@@ -1,7 +1,5 @@
 """Shared code for ``lock``, ``elect`` and ``once``, which hold a lock or leadership."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 from collections.abc import Callable, Sequence

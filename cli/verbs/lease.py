@@ -1,7 +1,5 @@
 """The ``lease`` commands."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

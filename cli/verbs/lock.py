@@ -1,7 +1,5 @@
 """The ``lock`` command."""
 
-from __future__ import annotations
-
 import click
 
 from ...client.keys import bytes_of

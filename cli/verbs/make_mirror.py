@@ -1,7 +1,5 @@
 """The ``make-mirror`` command."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Final, Protocol

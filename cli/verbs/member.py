@@ -1,7 +1,5 @@
 """``member``: list and change the cluster membership."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

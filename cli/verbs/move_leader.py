@@ -1,7 +1,5 @@
 """The ``move-leader`` command."""
 
-from __future__ import annotations
-
 import click
 
 from ...client.errors import EtcdError, Refused

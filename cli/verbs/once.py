@@ -1,7 +1,5 @@
 """The ``once`` command, which runs a command once per period across machines."""
 
-from __future__ import annotations
-
 import sys
 from typing import cast
 

@@ -1,7 +1,5 @@
 """The ``options`` command."""
 
-from __future__ import annotations
-
 import click
 
 from ..flags import LocalVerb, write_connection_flags

@@ -1,7 +1,5 @@
 """Parsing and printing of permissions, for the ``user`` and ``role`` commands."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final
 

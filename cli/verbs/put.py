@@ -1,7 +1,5 @@
 """The ``put`` command."""
 
-from __future__ import annotations
-
 import sys
 
 import click

@@ -1,7 +1,5 @@
 """Key range arguments in etcdctl's syntax."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...client.errors import InvalidArgument

@@ -1,7 +1,5 @@
 """Reads of large ranges, with a progress line on a terminal."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from copy import copy
 from typing import Final

@@ -3,8 +3,6 @@
 These need the ``server`` extra, so each function imports its dependencies lazily.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The ``snapshot`` commands."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -1,7 +1,5 @@
 """The ``txn`` command."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The parser for the comparisons and requests of a ``txn`` script."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The ``user`` commands."""
 
-from __future__ import annotations
-
 import click
 
 from ...protos import authpb, rpcs

@@ -1,7 +1,5 @@
 """``watch``: print changes to keys, and optionally run a command for each event."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import threading

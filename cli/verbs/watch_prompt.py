@@ -1,7 +1,5 @@
 """``watch --interactive``: read watch requests from standard input."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import click

@@ -1,7 +1,5 @@
 """The Auth API: users, roles and permissions."""
 
-from __future__ import annotations
-
 from ..arguments import Duration
 from ..core.service_base import ServiceBase
 from ..keys import KeyLike

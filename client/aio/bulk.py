@@ -1,7 +1,5 @@
 """The bulk operations: reads and writes of any number of keys."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterable, Callable, Iterable, Mapping
 from typing import Any, Final, overload
 

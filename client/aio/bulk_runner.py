@@ -1,7 +1,5 @@
 """The loop that drives a bulk operation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

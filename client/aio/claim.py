@@ -17,8 +17,6 @@ reappears afterward.
 runtime/interrupts.py explains how ``shielded``, ``postponable`` and ``undone_by`` handle signals.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """The creation of a claim's key, and changes of its value."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The asyncio client."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import warnings

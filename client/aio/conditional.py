@@ -1,7 +1,5 @@
 """The conditional writes of one key."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from ..arguments import Duration, Ttl

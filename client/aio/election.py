@@ -1,7 +1,5 @@
 """Leader election: campaigning and observing."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from functools import partial
 from types import TracebackType

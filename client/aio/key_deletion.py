@@ -1,7 +1,5 @@
 """Detection of a key's deletion, which can happen while its lease stays alive."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

@@ -1,7 +1,5 @@
 """The key-value API: reads, writes, transactions, watches and leases."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass, field
 

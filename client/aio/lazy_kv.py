@@ -1,7 +1,5 @@
 """The names that kv.py and bulk.py import on first use. lazy.py has those of the recipes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...base.lazy import lazy_attributes

@@ -1,7 +1,5 @@
 """Distributed locks and election leadership, both built on claims (claim.py)."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 from types import TracebackType

@@ -1,7 +1,5 @@
 """The signal that notifies an application of a lost lease, lock or leadership."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The Maintenance API: status, hashes, alarms, snapshots, leadership transfer and downgrades."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 
 from ..arguments import Duration

@@ -1,7 +1,5 @@
 """The Cluster API: listing and changing members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..arguments import Duration

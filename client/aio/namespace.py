@@ -1,7 +1,5 @@
 """Key-value operations and recipes, on the whole keyspace or under a prefix."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, Unpack, overload
 

@@ -1,7 +1,5 @@
 """A key that the client reserves for one claim at a time, and deletes reliably."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Snapshot download, to a file or as a stream of chunks."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncGenerator
 from contextlib import aclosing

@@ -11,8 +11,6 @@ There are two causes:
 All reads are linearizable, because a lagging member also has keys that were deleted.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Awaitable, Callable, Hashable, Iterator
 from contextlib import contextmanager, suppress

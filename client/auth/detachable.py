@@ -3,8 +3,6 @@
 In the usual case it needs no thread, and interceptors run on the caller's own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial

@@ -1,7 +1,5 @@
 """The execution of logins, and the waiting for them. session.py decides when one is due."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import copy
 from functools import partial

@@ -14,8 +14,6 @@ Rule 3: if the checks of rule 1 pass at once, no password is waiting. Then an el
 the login, or the proxy has stopped using its member.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from math import inf
 from typing import Any, Final, TypeAlias

@@ -1,7 +1,5 @@
 """The search for a key that the user may read, for the client's own linearizable reads."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from math import inf
 from typing import Final

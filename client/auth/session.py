@@ -17,8 +17,6 @@ One login bypasses the session. If ``metadata`` has an ``authorization`` header 
 rejects every request without a token. A new connection then has to log in for its cluster ID check.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from math import inf

@@ -1,7 +1,5 @@
 """The secrets that a client logs in with: a password or a pre-issued token."""
 
-from __future__ import annotations
-
 import math
 import os
 import sys

@@ -4,8 +4,6 @@ A new token is kept even if a member rejects it. Tokens reach the members throug
 etcd 3.5.16 and later do not wait for that.
 """
 
-from __future__ import annotations
-
 import json  # noqa: F401, so that no login has to import it for claims_of
 import math
 from dataclasses import dataclass, field

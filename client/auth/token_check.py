@@ -9,8 +9,6 @@ A restore replaces the connections, so a new connection checks an older token fi
 its connections open, so a late request also causes a check.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import inf

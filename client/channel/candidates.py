@@ -4,8 +4,6 @@ A candidate is an extra connection to an endpoint. It replaces the endpoint's su
 to the client's cluster and passes a quorum check, unless the balancer closes it first.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final, NamedTuple
 

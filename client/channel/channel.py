@@ -4,8 +4,6 @@ The balancer is called under the dispatcher's lock, and its actions are deferred
 reported back once, with :meth:`Channel.done` or :meth:`Channel.succeeded`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial

@@ -23,8 +23,6 @@ A lone endpoint is always a majority, so it needs no check unless the ID is pinn
 reveal the ID.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum, auto

@@ -5,8 +5,6 @@ are iterators. In the second, calls are awaited and streams are asynchronous ite
 :class:`.AttemptFailed` for every failure.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, Final, NamedTuple, Protocol
 

@@ -11,8 +11,6 @@ in the records. A connected address therefore outlasts its record for a while, a
 a listed address serves. An address that is neither listed nor connected is dropped.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_address

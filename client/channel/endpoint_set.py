@@ -1,7 +1,5 @@
 """A client's endpoints and their connection settings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Per-endpoint state, and held writes, as exposed by the client."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

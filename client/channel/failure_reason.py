@@ -1,7 +1,5 @@
 """The causes of connection failures, and their messages for both transports."""
 
-from __future__ import annotations
-
 import os
 from enum import StrEnum, auto
 from typing import Final

@@ -23,8 +23,6 @@ in order with its events. The watch raises HistoryLost, or yields a :class:`.Res
 which they compare their data with the store. Held claims also poll their keys (claim_checks.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum, auto
 

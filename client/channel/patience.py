@@ -6,8 +6,6 @@ waiting for its handshake. With the default keepalive settings, the budget has t
 replacement of a connection whose ping is overdue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, NamedTuple
 

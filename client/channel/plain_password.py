@@ -1,7 +1,5 @@
 """The warning about credentials that are sent in plaintext."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Sequence
 

@@ -17,8 +17,6 @@ Calls in flight finish on the old subchannel, unless a disconnect is not gracefu
 stay (DRAINING), except in cases 5 and 6 (ABANDONED) and if it leads to another cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final, Protocol

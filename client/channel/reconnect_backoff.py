@@ -1,7 +1,5 @@
 """Exponential backoff between connection attempts to an endpoint."""
 
-from __future__ import annotations
-
 import math
 from random import Random
 from typing import Final

@@ -4,8 +4,6 @@ The balancer and the cluster ID check see each address of a DNS name as an endpo
 still sees the configured URLs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf

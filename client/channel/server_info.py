@@ -1,7 +1,5 @@
 """The description of the server behind a connection."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Detection and logging of changes in endpoint status."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 

@@ -1,7 +1,5 @@
 """One connection to one endpoint, its states, and the interface of the runtime that opens it."""
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Connections for requests to a given endpoint, which bypass the balancer."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..endpoints import Endpoint, configured_url, find_url

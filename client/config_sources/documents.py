@@ -1,7 +1,5 @@
 """Parse a configuration file as editors save it."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from functools import reduce

@@ -1,7 +1,5 @@
 """Read settings from a TOML, YAML or JSON file, which may be shared with the application."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

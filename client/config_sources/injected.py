@@ -1,7 +1,5 @@
 """Detection of the variables that container platforms inject."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Decide which balancer options apply to the selected policy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

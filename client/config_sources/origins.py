@@ -4,8 +4,6 @@ A typo can move a password into another setting's value, as a wrong indentation 
 error shows a value only if it does not look like more than one setting.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Final

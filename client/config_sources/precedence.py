@@ -4,8 +4,6 @@ The modules for files, URLs and balancer options are imported only when they are
 startup fast.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import warnings

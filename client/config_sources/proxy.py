@@ -1,7 +1,5 @@
 """Parse the ``proxy`` setting."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from urllib.parse import unquote, urlsplit
 

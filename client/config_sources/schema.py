@@ -1,7 +1,5 @@
 """The setting names, and how each setting is written in a variable or a connection URL."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

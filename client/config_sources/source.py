@@ -1,7 +1,5 @@
 """The settings that were read from one source."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, NamedTuple

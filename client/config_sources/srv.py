@@ -5,8 +5,6 @@ The record names are the same as etcd's: ``_etcd-client-ssl._tcp.<domain>`` for 
 ``srv_resolver`` is set.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any, Final, NamedTuple, TypeAlias
 

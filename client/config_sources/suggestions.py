@@ -4,8 +4,6 @@ A typo can turn a password into a name, as in ``{password:hunter2}``. So an erro
 only if it resembles a setting, or if nothing else would lead the user to it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from difflib import get_close_matches

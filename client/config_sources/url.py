@@ -3,8 +3,6 @@
 No error repeats the URL, because it may contain a password.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 from urllib.parse import unquote

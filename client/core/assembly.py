@@ -1,7 +1,5 @@
 """Assembly of a client from its settings, for both runtimes."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol

@@ -6,8 +6,6 @@ because it can outlive the key. A claim is therefore lost once no read has found
 TTL. A claim that is released within a sixth of its TTL costs no request.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from contextvars import Context

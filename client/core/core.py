@@ -1,7 +1,5 @@
 """The core of a client: what its namespaces, views and recipes use to reach etcd."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager

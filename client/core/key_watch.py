@@ -1,7 +1,5 @@
 """A callback-based watch that needs no dedicated thread or task."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

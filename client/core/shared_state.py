@@ -1,7 +1,5 @@
 """The state of a client that its namespaces, views and recipes can change."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 

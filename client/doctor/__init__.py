@@ -5,8 +5,6 @@ data into findings about endpoints (reaching.py), members (health.py) and settin
 (client_settings.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Checks of the client's settings, on their own and against the measurements. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields
 from itertools import combinations

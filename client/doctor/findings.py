@@ -1,7 +1,5 @@
 """Findings: the doctor's diagnostic messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Checks of the members and their storage. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

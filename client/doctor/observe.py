@@ -1,7 +1,5 @@
 """Collection of the doctor's observations from a live cluster."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress

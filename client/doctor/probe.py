@@ -1,7 +1,5 @@
 """Socket-level probes of a port's certificate, clock and use of TLS, bypassing the client."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Checks of endpoint connectivity, advertised URLs and clock skew. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import groupby
 from typing import Final

@@ -1,7 +1,5 @@
 """Translatable messages."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from string import Formatter
 from typing import LiteralString, Self

@@ -1,7 +1,5 @@
 """Hints that are added to errors caused by common mistakes, such as a missing permission."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple

@@ -14,8 +14,6 @@ one raced retry, and none soon after a first attempt has beaten its copy. Only a
 justifies a further copy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """Exponential backoff with jitter, and the built-in tenacity wait strategies."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from random import Random
 from typing import Final

@@ -7,8 +7,6 @@ A proxy chooses its own response when etcd's is lost, so that response does not 
 was not forwarded. The exceptions are deliberate rejections: of credentials, a size or an argument.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ Rule 1: a write whose outcome is unknown is never resent, unless the application
 retry mode (retry_modes.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto

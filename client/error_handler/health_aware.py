@@ -1,7 +1,5 @@
 """The error table of ``health_aware``."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...protos import errors as table

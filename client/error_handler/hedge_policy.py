@@ -1,7 +1,5 @@
 """When to hedge a read, and how often. No I/O."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...balancers.api import RequestKind

@@ -11,8 +11,6 @@ Errors that did not exist at the time follow these rules:
   3.5 send for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

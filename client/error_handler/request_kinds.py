@@ -1,7 +1,5 @@
 """Retry and routing properties that depend on a request's content rather than on its RPC."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ...balancers.api import Consistency, PickInfo, RequestKind

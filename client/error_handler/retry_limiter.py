@@ -1,7 +1,5 @@
 """A limit on a client's concurrent retries."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Retry modes for writes with an unknown outcome."""
 
-from __future__ import annotations
-
 from typing import Any, Final, Literal, TypeAlias, get_args
 
 from ..errors import (

@@ -4,8 +4,6 @@ The client calls the strategies itself instead of running tenacity's loop. That 
 the calling thread, and would decide what to retry, which is the error handler's job.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias

@@ -6,8 +6,6 @@ usually tells them apart. A write that returns stored values may get an equally 
 the client then tests the limit with a read of that size.
 """
 
-from __future__ import annotations
-
 import re
 from enum import Enum, auto
 from typing import Final

@@ -1,7 +1,5 @@
 """Reading of settings as JSON, which may have comments and trailing commas (JSONC)."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The limit on a file's size. ``nesting.MAX_DEPTH`` limits its depth."""
 
-from __future__ import annotations
-
 from typing import Final
 
 MAX_FILE_BYTES: Final = 4_000_000

@@ -1,7 +1,5 @@
 """The format that a file's name implies."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final, Literal, TypeAlias, get_args

@@ -4,8 +4,6 @@ Many parsers, including PyYAML and Spring's, still follow YAML 1.1, where these 
 Reading therefore warns about such ambiguous values, and writing quotes them.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """A YAML composer that stops at the limits, before any alias is expanded."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from ruamel.yaml.composer import Composer

@@ -3,8 +3,6 @@
 The parser reports the unexpected token, which is often one line below the actual mistake.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -21,8 +21,6 @@ such as ``@format``, and applies their merge markers and dynaconf options. Anyon
 can then read the application's files and environment variables. Secrets are always literal.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final

@@ -7,8 +7,6 @@ plain strings by identity, and wrappers around dynaconf's parser and merge funct
 those objects. An equal string from a file or an environment variable is parsed as usual.
 """
 
-from __future__ import annotations
-
 import copy
 import sys
 import threading

@@ -12,8 +12,6 @@
 The source reads once. Use ``client.settings("billing", Settings)`` to follow new releases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """One-time read of an application's settings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Parsing of driver options that arrive as strings, from a URL or a command line."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """The interceptor interface, and the function that links interceptors into a chain."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 

@@ -1,7 +1,5 @@
 """The record of a call's failed attempts, and the error that sums them up."""
 
-from __future__ import annotations
-
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 

@@ -1,7 +1,5 @@
 """The authentication interceptors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

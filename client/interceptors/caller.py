@@ -1,7 +1,5 @@
 """The entry to the interceptor chain, which every operation uses."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from contextvars import Context, copy_context

@@ -1,7 +1,5 @@
 """The exactly-once interceptor."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import islice

@@ -21,8 +21,6 @@ is the only change that a full store accepts in every release: before 3.5.7, it 
 transaction.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from ...protos.etcdserverpb import (

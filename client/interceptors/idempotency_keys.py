@@ -5,8 +5,6 @@ it, as guarded_write.py describes. This module does no I/O, and no write depends
 safety. The clock only ensures that a slot is replaced before its lease can expire during a call.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable

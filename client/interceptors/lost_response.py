@@ -8,8 +8,6 @@ of its transaction. That applies to a read between two writes of its keys, to a 
 overlaps an earlier write, and to a nested transaction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TypeAlias
 

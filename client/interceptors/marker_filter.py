@@ -4,8 +4,6 @@ Markers are inside a namespace only if their user may write nowhere else. Every 
 because it may share the namespace with such a user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import copy
 from typing import Any

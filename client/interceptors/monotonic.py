@@ -4,8 +4,6 @@ The read is repeated on each other member that may have caught up. If none has, 
 linearizable read, which works behind a load balancer and also reveals a restored cluster.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from copy import copy
 from dataclasses import replace

@@ -4,8 +4,6 @@ Everything that is built on calls therefore works in a namespace unchanged. A us
 only inside the namespace.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any, Final, cast
 

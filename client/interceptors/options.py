@@ -4,8 +4,6 @@ To add an option, declare it here, read ``call.options`` in the interceptor that
 describe it in the docstring of ``with_options``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple, TypedDict

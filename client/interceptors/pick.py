@@ -1,7 +1,5 @@
 """The last two links of the chain: picking an endpoint, and sending the request."""
 
-from __future__ import annotations
-
 import math
 from typing import Any, Final
 

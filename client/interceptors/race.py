@@ -7,8 +7,6 @@ Rule 1: no attempt is abandoned before the call has its result. The first respon
 Rule 2: a write that loses may still be applied, so it counts as an attempt with an unknown outcome.
 """
 
-from __future__ import annotations
-
 from contextvars import copy_context
 from copy import copy
 from dataclasses import replace

@@ -4,8 +4,6 @@ Each attempt is a flow through the rest of the chain. A :class:`Racer` executes 
 waiting, so that the call can wait for all of its attempts in one step, on its own thread or task.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from contextvars import Context
 from math import inf

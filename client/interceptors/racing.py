@@ -4,8 +4,6 @@ A call whose first attempt succeeds in time needs no extra thread, task or timer
 that is safe to duplicate continues in race.py.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Any
 

@@ -9,8 +9,6 @@ key, and makes the others independent of the sender's cancellation and deadline.
 Rule 3: batching ends for good once a server turns out to be unfit for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from copy import copy
 from functools import partial

@@ -4,8 +4,6 @@ The error handler decides whether to retry and whether to fail over. tenacity st
 the delay and may stop early. The runtime does the sleeping.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, NoReturn
 
 from ...http2.delivery import Delivery

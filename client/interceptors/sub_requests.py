@@ -1,7 +1,5 @@
 """The requests that an exactly-once write makes on behalf of one call."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """The telemetry interceptor. Only clients with metrics or tracing have it in their chain."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 

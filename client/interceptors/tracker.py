@@ -1,7 +1,5 @@
 """The bookkeeping that the retry, auth and pick interceptors share."""
 
-from __future__ import annotations
-
 from copy import copy
 from typing import NoReturn
 

@@ -5,8 +5,6 @@ boundary also sees what really happened below them. If a write may have been app
 get it retried as if it had not been, nor end the call with an error that denies it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Sequence
 from copy import copy
 from operator import attrgetter

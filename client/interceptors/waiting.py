@@ -22,8 +22,6 @@ A call that took ``slow_call_threshold`` logs ``slow_call``, which splits its ti
     times out have been applied.
 """
 
-from __future__ import annotations
-
 from typing import get_args
 
 from ...balancers.api import PickInfo

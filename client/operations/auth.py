@@ -1,7 +1,5 @@
 """Operations of the Auth API, and their results."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...protos import authpb, rpcs

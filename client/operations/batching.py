@@ -1,7 +1,5 @@
 """The queue that cuts the input of a bulk operation into batches. It does no I/O."""
 
-from __future__ import annotations
-
 from bisect import insort
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator

@@ -4,8 +4,6 @@ A driver fills the queue, runs the flow of each batch that :meth:`BulkOperation.
 passes the outcome to :meth:`BulkOperation.settle`. :class:`.AsyncBulk` documents the arguments.
 """
 
-from __future__ import annotations
-
 import marshal
 import zlib
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Validation and lazy consumption of the input of a bulk operation."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterable, Callable, Iterator, Mapping, Set, Sized
 from reprlib import repr as brief
 from typing import Any, Final, NoReturn

@@ -1,7 +1,5 @@
 """Congestion control for bulk operations. It does no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

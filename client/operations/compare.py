@@ -6,8 +6,6 @@ one of :func:`version`, :func:`create_revision`, :func:`mod_revision`, :func:`va
 ``prefix=True``) must hold for every key in the range.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Any, NoReturn, TypeAlias
 

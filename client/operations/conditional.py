@@ -1,7 +1,5 @@
 """Conditional writes of one key."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal, TypeAlias
 

@@ -13,8 +13,6 @@ Those may lead to a single member, so the client soon syncs again. Until that su
 discovered endpoints are the fallback in turn.
 """
 
-from __future__ import annotations
-
 import math
 import sys
 from collections.abc import Callable, Collection, Iterable, Sequence

@@ -11,8 +11,6 @@ count, and limits the later ones. A wrong guess costs time, but never changes a 
 Only etcd gets windows, because other servers may understand only prefixes (server_profile.py).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from copy import copy
 from typing import Final

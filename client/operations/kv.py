@@ -1,7 +1,5 @@
 """Request builders for the KV service. :class:`.AsyncKV` documents the arguments."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from operator import attrgetter
 from typing import Final, Literal, TypeAlias

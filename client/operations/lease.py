@@ -1,7 +1,5 @@
 """Unary operations of the Lease API, and their results."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A request for a specific ``endpoint`` goes through ``call.at``, which bypasses t
 retry policy.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Final

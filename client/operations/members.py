@@ -1,7 +1,5 @@
 """Operations of the Cluster API, and their results."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TypeAlias

@@ -1,7 +1,5 @@
 """Atomic file creation with a single writer."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Calls with protobuf messages, for ``client.call`` and ``client.stream``."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from google.protobuf.message import Message

@@ -6,8 +6,6 @@ complete file's size modulo 512 is 32, which clientv3 and etcdutl also check. cl
 verify the digest until the restore. This client verifies it before renaming the file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, TypeAlias

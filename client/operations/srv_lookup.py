@@ -4,8 +4,6 @@
 outlasts its record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from math import inf
 from random import Random

@@ -5,8 +5,6 @@ committed only if the keys that it read are unchanged. Otherwise the function ru
 isolation levels match clientv3's ``concurrency.NewSTM``.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final, Literal, TypeAlias, get_args
 

@@ -7,8 +7,6 @@
 A :class:`Txn` is immutable: each method returns a new one. It can be an operation of another.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Final, NoReturn, Self, TypeAlias
 

@@ -1,7 +1,5 @@
 """Retrying an idempotent write until its outcome is known."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, TypeAlias, TypeVar
 

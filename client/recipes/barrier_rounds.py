@@ -22,8 +22,6 @@ waiter watches the list and as little else as it can:
 * A waiter that is more than a round away watches its nearest predecessors, as in a semaphore.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Atomic I/O for cache files, which let settings and service discovery start while etcd is down."""
 
-from __future__ import annotations
-
 import json
 import os
 import tempfile

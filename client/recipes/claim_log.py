@@ -1,7 +1,5 @@
 """A compact record of the claims that a client made on one lease (sans-I/O)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from struct import Struct
 from typing import Final

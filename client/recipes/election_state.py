@@ -1,7 +1,5 @@
 """Sans-I/O tracking of an election's candidates and leader."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..results import KeyValue

@@ -8,8 +8,6 @@ rewrites its job, which is enough for a bid with one job. A copy of a wider bid 
 next job. So a wide bid also writes a cutoff key, and fails if that key is newer than the bid.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final

@@ -13,8 +13,6 @@ the first claim is visible, even if the estimate is much too high. No worker wai
 other one. See Nonnenmacher and Biersack, "Scalable Feedback for Large Groups" (1999).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -27,8 +27,6 @@ Times are in seconds since the epoch. Leases are not used as timers, because etc
 every lease at each leader election.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """A worker's view of the head of a job queue (sans-I/O). The keys are in job_keys.py."""
 
-from __future__ import annotations
-
 import heapq
 import math
 from collections.abc import Iterable

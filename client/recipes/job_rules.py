@@ -3,8 +3,6 @@
 Callers pass in the current time, in seconds since the epoch. The key layout is in job_keys.py.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass

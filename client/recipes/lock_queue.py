@@ -22,8 +22,6 @@ These writes are therefore retried after a lost response, regardless of how othe
 retried, and the retry reveals what the first attempt did.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import pairwise

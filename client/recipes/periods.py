@@ -4,8 +4,6 @@ Machines campaign for the task under ``<name>.once/turn/``. When the winner fini
 marker for the period under ``<name>.once/done/``, so that no other machine runs the task again.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final, Literal, TypeAlias

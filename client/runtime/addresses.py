@@ -1,7 +1,5 @@
 """Host name lookups, and address ordering for Happy Eyeballs (RFC 8305)."""
 
-from __future__ import annotations
-
 import encodings.idna  # noqa: F401, getaddrinfo imports it lazily and never retries a failed import
 import socket
 from collections.abc import Iterable

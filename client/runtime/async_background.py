@@ -1,7 +1,5 @@
 """Background work on an asyncio task. background.py has the same interface for threads."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeAlias

@@ -1,7 +1,5 @@
 """Access to the running asyncio event loop, with a clear error under other frameworks."""
 
-from __future__ import annotations
-
 import asyncio
 
 

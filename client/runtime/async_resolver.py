@@ -4,8 +4,6 @@ A lookup runs on a daemon thread. In the loop's executor, it would queue behind 
 work, and a hung lookup would keep ``asyncio.run`` from returning.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable

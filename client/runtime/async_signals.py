@@ -1,7 +1,5 @@
 """Graceful shutdown of the asyncio client on a signal. signals.py is the blocking version."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sys

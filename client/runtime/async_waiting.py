@@ -1,7 +1,5 @@
 """Synchronization primitives for tasks. waiting.py has the same interface for threads."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sys

@@ -1,7 +1,5 @@
 """Background work on a thread. async_background.py has the same interface for tasks."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import Final, TypeAlias

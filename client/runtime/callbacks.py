@@ -4,8 +4,6 @@ Callbacks run on the thread or task of a stream, where no caller can catch an ex
 exception would end every watch or lease that shares the stream.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections import deque

@@ -8,8 +8,6 @@ virtual machine is suspended, but ``time.monotonic`` stops on Linux and macOS. A
 would believe that it holds a lease or lock long after another process has acquired it.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Context variables for background work, whose interceptors may read them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from contextvars import Context

@@ -1,7 +1,5 @@
 """Daemon threads that are real or simulated, like the environment that they belong to."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from contextlib import suppress

@@ -5,8 +5,6 @@ They run in order and one at a time, without the lock. If one raises (Ctrl-C, no
 the next caller runs it again, so each must be idempotent.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from functools import partial

@@ -7,8 +7,6 @@ Repeated events are throttled, because a member that is down fails a connection 
 seconds, and an outage affects every call and lease at once.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 import threading

@@ -9,8 +9,6 @@ Rule 1: a flow touches shared state only between its yields.
 Rule 2: a step is plain data, so a test can play the runtime.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Mapping
 from traceback import walk_tb
 from types import CodeType

@@ -5,8 +5,6 @@ connections still belong to the parent. ``os.register_at_fork`` covers forks tha
 Servers written in C, such as uWSGI, bypass those hooks, so every client call also checks.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import threading

@@ -1,7 +1,5 @@
 """Compatibility checks for gevent and eventlet monkey patching."""
 
-from __future__ import annotations
-
 import _thread
 import sys
 from typing import Any, Final

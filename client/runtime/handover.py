@@ -5,8 +5,6 @@ would cost much CPU time, so a flow moves only when a handler is due. Other work
 it has started, and must start on the other thread.
 """
 
-from __future__ import annotations
-
 import gc
 import math
 from collections.abc import Callable

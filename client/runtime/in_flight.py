@@ -1,7 +1,5 @@
 """A request that keeps running after its flow has stopped waiting for it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any, Final

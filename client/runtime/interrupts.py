@@ -20,8 +20,6 @@ Any other work first gives up what it does for others, such as reading a shared 
 (:func:`resumable_wait`) or logging in (shared_work.py).
 """
 
-from __future__ import annotations
-
 import math
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Work on a background thread that another thread can interrupt while it waits."""
 
-from __future__ import annotations
-
 import threading
 from _thread import allocate_lock
 from collections.abc import Callable

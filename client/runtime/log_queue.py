@@ -1,7 +1,5 @@
 """An ordered queue of log records and other notifications for the application."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable

@@ -17,8 +17,6 @@ At interpreter shutdown, the other threads stop wherever they are, possibly hold
 that start after that point also use separate connections.
 """
 
-from __future__ import annotations
-
 import threading
 from _thread import get_ident
 from collections.abc import Callable

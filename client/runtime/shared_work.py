@@ -4,8 +4,6 @@ A signal handler suspends the call that it interrupts. The other calls, which ma
 handler's own, must then stop waiting for it.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

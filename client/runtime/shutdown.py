@@ -5,8 +5,6 @@ fails even for a module that was loaded. The standard library has such imports t
 therefore loaded at exit, and put back into ``sys.modules`` when a finalizer uses the client.
 """
 
-from __future__ import annotations
-
 import sys
 from importlib import import_module
 from types import ModuleType, SimpleNamespace

@@ -1,7 +1,5 @@
 """Temporary replacement of Python's signal handlers. interrupts.py decides when they run."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Graceful shutdown of the blocking client on a signal. See async_signals.py for asyncio."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable
 from types import FrameType

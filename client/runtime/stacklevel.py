@@ -1,7 +1,5 @@
 """Attribution of warnings to the application code that called the client."""
 
-from __future__ import annotations
-
 import inspect
 
 

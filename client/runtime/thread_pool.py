@@ -1,7 +1,5 @@
 """A thread pool for querying several members concurrently."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager

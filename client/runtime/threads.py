@@ -1,7 +1,5 @@
 """Daemon threads for the blocking client."""
 
-from __future__ import annotations
-
 import _thread
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Timers for the blocking client."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 

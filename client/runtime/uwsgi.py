@@ -1,7 +1,5 @@
 """Detection of uWSGI configurations in which Python threads run only during requests."""
 
-from __future__ import annotations
-
 import sys
 from typing import Any, Final
 

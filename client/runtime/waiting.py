@@ -4,8 +4,6 @@ A signal handler that raises (Ctrl-C, ``sys.exit``) can safely interrupt these w
 interrupts.py.
 """
 
-from __future__ import annotations
-
 import math
 import sys
 import threading

@@ -4,8 +4,6 @@
 request would keep the interpreter from exiting.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import deque
 from collections.abc import Callable

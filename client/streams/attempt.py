@@ -1,7 +1,5 @@
 """One stream on one subchannel, from the balancer's pick to the report of its outcome."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

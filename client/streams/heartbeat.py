@@ -22,8 +22,6 @@ Rule 5: backoff. Slow responses extend the time limit. So does each move (move_b
 rule 3 fails behind a proxy, and grpcio does not report the progress of a large message.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from itertools import count
 from math import inf

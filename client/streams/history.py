@@ -7,8 +7,6 @@ the current revision distinguishes the two cases. See replay.py for a cluster th
 The same read gives a new watch its start on a server that does not report one (server_profile.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

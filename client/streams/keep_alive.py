@@ -27,8 +27,6 @@ oldest outstanding one. That lease is retried after all the others until its dea
 user may regain the permission.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Flows that grant or adopt a lease for the keep-alive stream."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, TypeAlias
 

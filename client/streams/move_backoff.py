@@ -6,8 +6,6 @@ watch's catch-up multiplies the time limits, until the watches have caught up. A
 through eventually, and one that takes up to 30 s needs at most three attempts on one connection.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Final
 

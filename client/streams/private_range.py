@@ -8,8 +8,6 @@ skips the rest. Any watch that has joined it loses events too.
 The proxy merges only identical ranges, so each watch gets an end that no other has.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from ..keys import FROM_KEY

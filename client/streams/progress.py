@@ -18,8 +18,6 @@ A response proves nothing about a watch that was created after the request, even
 that watch's created response.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from random import Random

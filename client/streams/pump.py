@@ -3,8 +3,6 @@
 stream.py has the machine's side. The drivers are drivers/pump.py in aio and sync.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Literal, TypeAlias

@@ -1,7 +1,5 @@
 """One RangeStream, which etcd 3.7 and later serve. scan.py decides when to use it."""
 
-from __future__ import annotations
-
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.mvccpb import KeyValue
 from ...protos.rpcs import KV_RANGE_STREAM

@@ -1,7 +1,5 @@
 """A consumer's position in a watch, and the events that have been converted for it."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterable, Sequence

@@ -5,8 +5,6 @@ releases them immediately. Neither may block for long. A release that times out 
 background (:class:`Backlog`) until etcd responds or the client is closed.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The renewal state of one lease, and the queue of due renewals. keep_alive.py drives them."""
 
-from __future__ import annotations
-
 import heapq
 from dataclasses import dataclass
 from enum import StrEnum

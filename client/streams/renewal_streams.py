@@ -13,8 +13,6 @@ an election does not multiply the streams.
 Rule 3: shrinking. The streams that a whole review period did not need are closed.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 from math import ceil, inf

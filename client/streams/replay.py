@@ -15,8 +15,6 @@ Through etcd's grpc-proxy, a replay needs a private range (private_range.py). Af
 compacted revision, other watches of the range would join the dead upstream watch.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

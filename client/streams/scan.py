@@ -8,8 +8,6 @@ errors are therefore always those of a unary call. The next page opens a stream 
 A scan that ends with fewer keys than the first page has counted raises an error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from copy import copy
 from typing import Final, NamedTuple

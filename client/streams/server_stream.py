@@ -3,8 +3,6 @@
 The responses show one member at one moment, so a stream that breaks later cannot be resumed.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Any, Final
 

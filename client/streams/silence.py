@@ -11,8 +11,6 @@ Each step follows ``SILENCE_SECONDS`` without events:
 3. The watch ends.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -31,8 +31,6 @@ An unused stream stays open for ``linger_seconds``, so that an application that 
 or renews does not open a new stream each time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """A stream machine's view of the client's budget, in durations because their clocks differ."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from typing import Final, NamedTuple

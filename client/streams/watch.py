@@ -1,7 +1,5 @@
 """Watch options, and the events and batches that a watch delivers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import Enum

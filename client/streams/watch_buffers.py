@@ -8,8 +8,6 @@ compacted during the pause. The watch then raises :class:`~.errors.Compacted` af
 events.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sized
 from typing import Final
 

@@ -18,8 +18,6 @@ makes its own. An emulation (server_profile.py) shows in its first response.
 A *ping* (heartbeat.py) is a create request too. It is always alone in flight.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from enum import Enum, auto
 from itertools import count

@@ -1,7 +1,5 @@
 """The errors that end a watch."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

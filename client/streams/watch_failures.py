@@ -1,7 +1,5 @@
 """The decision whether the error that ended a watch stream also ends its watches. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from math import inf
 from typing import Final

@@ -14,8 +14,6 @@ has been created before waits for the next token, as it would wait out a member 
 watch fails with the rejection, like a unary call.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

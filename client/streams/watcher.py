@@ -14,8 +14,6 @@ These rules keep a watch free of gaps and duplicates across any number of stream
   and is dropped (etcd issue 20221). A resumed watch requests some on purpose (replay.py).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Callable, Sequence

@@ -1,8 +1,6 @@
 # Generated from client/aio/auth.py by client/regenerate.py: edit that file.
 """The Auth API: users, roles and permissions."""
 
-from __future__ import annotations
-
 from ..arguments import Duration
 from ..core.service_base import ServiceBase
 from ..keys import KeyLike

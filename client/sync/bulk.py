@@ -1,8 +1,6 @@
 # Generated from client/aio/bulk.py by client/regenerate.py: edit that file.
 """The bulk operations: reads and writes of any number of keys."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final, overload
 

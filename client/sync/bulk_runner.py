@@ -1,8 +1,6 @@
 # Generated from client/aio/bulk_runner.py by client/regenerate.py: edit that file.
 """The loop that drives a bulk operation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,8 +1,6 @@
 # Generated from client/aio/claim_key.py by client/regenerate.py: edit that file.
 """The creation of a claim's key, and changes of its value."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

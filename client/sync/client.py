@@ -1,8 +1,6 @@
 # Generated from client/aio/client.py by client/regenerate.py: edit that file.
 """The blocking client."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import warnings

@@ -1,8 +1,6 @@
 # Generated from client/aio/conditional.py by client/regenerate.py: edit that file.
 """The conditional writes of one key."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from ..arguments import Duration, Ttl

@@ -1,8 +1,6 @@
 # Generated from client/aio/election.py by client/regenerate.py: edit that file.
 """Leader election: campaigning and observing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from types import TracebackType

@@ -1,8 +1,6 @@
 # Generated from client/aio/key_deletion.py by client/regenerate.py: edit that file.
 """Detection of a key's deletion, which can happen while its lease stays alive."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

@@ -1,8 +1,6 @@
 # Generated from client/aio/kv.py by client/regenerate.py: edit that file.
 """The key-value API: reads, writes, transactions, watches and leases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 

@@ -5,8 +5,6 @@ Most applications need few of them. Annotations refer to them as ``lazy.Name``, 
 ``typing.get_type_hints`` can resolve.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...base.lazy import lazy_attributes

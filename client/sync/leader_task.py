@@ -5,8 +5,6 @@ One worker campaigns, and closing interrupts it wherever it waits. The function 
 (term.py), because it must be told to stop instead, and then be waited for.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Callable
 from functools import partial

@@ -12,8 +12,6 @@ A state machine without I/O schedules the renewals (streams/keep_alive.py), and 
 to the network (streams/pump.py). All leases of a client share one machine and one pump.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial

@@ -1,8 +1,6 @@
 # Generated from client/aio/lock.py by client/regenerate.py: edit that file.
 """Distributed locks and election leadership, both built on claims (claim.py)."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 from types import TracebackType

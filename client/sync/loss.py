@@ -1,8 +1,6 @@
 # Generated from client/aio/loss.py by client/regenerate.py: edit that file.
 """The signal that notifies an application of a lost lease, lock or leadership."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,8 +1,6 @@
 # Generated from client/aio/maintenance.py by client/regenerate.py: edit that file.
 """The Maintenance API: status, hashes, alarms, snapshots, leadership transfer and downgrades."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..arguments import Duration

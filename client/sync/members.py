@@ -1,8 +1,6 @@
 # Generated from client/aio/members.py by client/regenerate.py: edit that file.
 """The Cluster API: listing and changing members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..arguments import Duration

@@ -1,8 +1,6 @@
 # Generated from client/aio/namespace.py by client/regenerate.py: edit that file.
 """Key-value operations and recipes, on the whole keyspace or under a prefix."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Unpack, overload
 

@@ -1,8 +1,6 @@
 # Generated from client/aio/reserved_key.py by client/regenerate.py: edit that file.
 """A key that the client reserves for one claim at a time, and deletes reliably."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

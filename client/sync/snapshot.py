@@ -1,8 +1,6 @@
 # Generated from client/aio/snapshot.py by client/regenerate.py: edit that file.
 """Snapshot download, to a file or as a stream of chunks."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

@@ -12,8 +12,6 @@ There are two causes:
 All reads are linearizable, because a lagging member also has keys that were deleted.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager, suppress

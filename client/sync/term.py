@@ -11,8 +11,6 @@ A function outlives ``close`` if it is slow, or if its own thread or task makes 
 is then left to expire, but the term still resigns when the function ends, on a new connection.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

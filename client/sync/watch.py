@@ -7,8 +7,6 @@ disconnect. A pump (streams/pump.py) connects that machine to the network, and t
 :class:`.Watcher` buffers unread events.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 from math import inf

@@ -1,7 +1,5 @@
 """Selection of metrics and tracing from the config. Each library is imported only if enabled."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

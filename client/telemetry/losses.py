@@ -1,7 +1,5 @@
 """Log events and metrics for lost leases and locks."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ..errors import CallError, PermissionDenied

@@ -1,7 +1,5 @@
 """Metric definitions, and the observer that updates them."""
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, Literal, NamedTuple, Protocol

@@ -1,7 +1,5 @@
 """Instrumentation hooks that a client calls."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...protos.errors import Code

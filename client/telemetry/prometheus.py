@@ -1,7 +1,5 @@
 """Metrics backend for prometheus_client."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Timeline of a call: its attempts and the waits between them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 

@@ -4,8 +4,6 @@ Attributes follow version 1.45.0 of the semantic conventions for RPC. They never
 values or credentials.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Mapping

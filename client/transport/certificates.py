@@ -4,8 +4,6 @@ Validating before the first connection lets the error name the file. Otherwise e
 fail with a message that does not.
 """
 
-from __future__ import annotations
-
 import ssl
 from dataclasses import dataclass, field
 from typing import Final

@@ -1,7 +1,5 @@
 """Transport selection."""
 
-from __future__ import annotations
-
 import select
 import sys
 from typing import Any

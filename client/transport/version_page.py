@@ -1,7 +1,5 @@
 """Version lookup through ``GET /version``, which etcd serves without authentication."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from typing import Final, NoReturn

@@ -5,8 +5,6 @@ API of python-etcd3 0.12 and of its later master branch, with the same module, c
 names. docs/integrations/python-etcd3.md lists the differences.
 """
 
-from __future__ import annotations
-
 import sys
 
 from . import etcdrpc, events, exceptions, leases, locks, members, transactions, utils, watch

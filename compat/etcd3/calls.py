@@ -4,8 +4,6 @@ python-etcd3 exposes etcd's protobuf messages, so these calls take and return me
 grpcio calls, they raise ``RpcError`` on failure.
 """
 
-from __future__ import annotations
-
 import math
 import sys
 from collections.abc import Callable, Iterable, Iterator

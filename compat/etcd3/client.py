@@ -1,7 +1,5 @@
 """python-etcd3's client classes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import IO, Any

@@ -1,7 +1,5 @@
 """python-etcd3's ``Endpoint``, and its translation to ``Client`` settings."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from functools import cached_property

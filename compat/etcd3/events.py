@@ -1,7 +1,5 @@
 """Watch events."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...protos import mvccpb

@@ -1,7 +1,5 @@
 """python-etcd3's exceptions. Other status codes raise ``grpc.RpcError``."""
 
-from __future__ import annotations
-
 
 class Etcd3Exception(Exception):
     """Base class of the exceptions in this module."""

@@ -1,7 +1,5 @@
 """The key-value part of python-etcd3's client."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

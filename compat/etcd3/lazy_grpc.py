@@ -1,7 +1,5 @@
 """Lazy imports from grpcio, which most applications never need to load."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...base.lazy import lazy_attributes

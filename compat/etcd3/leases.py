@@ -1,7 +1,5 @@
 """python-etcd3's ``Lease``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

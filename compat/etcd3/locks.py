@@ -4,8 +4,6 @@ The key is the same as in python-etcd3, so migrated and unmigrated applications 
 The native ``Client.lock`` is a separate lock with a queue of keys.
 """
 
-from __future__ import annotations
-
 import math
 import os
 from contextlib import suppress

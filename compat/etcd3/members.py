@@ -1,7 +1,5 @@
 """Cluster members and their status."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Sans-I/O conversion of python-etcd3's arguments to requests, and of responses to results."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, TypeAlias
 

@@ -1,7 +1,5 @@
 """A ``grpc.RpcError`` for failed calls, which python-etcd3 applications catch and inspect."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import TYPE_CHECKING
 

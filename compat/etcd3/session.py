@@ -1,7 +1,5 @@
 """Base class of the clients: endpoints, stubs, authentication and error translation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property, wraps
 from typing import Any, Concatenate, Final, NoReturn, Self

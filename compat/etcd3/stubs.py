@@ -1,7 +1,5 @@
 """Stubs for etcd's services, with one method per RPC like the stubs that protoc generates."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, ClassVar, Final
 

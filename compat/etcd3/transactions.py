@@ -1,7 +1,5 @@
 """Transaction conditions and operations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final, Self, TypeAlias
 

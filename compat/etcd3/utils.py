@@ -1,7 +1,5 @@
 """python-etcd3's helpers for keys, leases and watch responses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

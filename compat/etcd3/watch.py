@@ -4,8 +4,6 @@ Both wrap a native watch, so they resume after a disconnect. As in python-etcd3,
 of a client's callbacks, one at a time and in revision order.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import os

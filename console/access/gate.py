@@ -4,8 +4,6 @@ Any website can make a visitor's browser send requests to localhost. The headers
 adds are the only way to tell these requests from the console's own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Authentication for a mounted console, which leaves it to the host application."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from inspect import isawaitable
 from typing import Any, Final, TypeAlias

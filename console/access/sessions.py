@@ -6,8 +6,6 @@ client that is closed with the session. A console that serves other machines acc
 every user must log in.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import secrets

@@ -3,8 +3,6 @@
 Each has a module of the same name in page/screens/, except for Find, which is page/finder.js.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The Changes screen: recent changes to all keys that the user may read."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The Client screen: where the balancer of the console's client sends requests, and why."""
 
-from __future__ import annotations
-
 import math
 import re
 import time

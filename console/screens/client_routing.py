@@ -3,8 +3,6 @@
 The rules for ``health_aware`` follow balancers/selection.py and balancers/leader.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -4,8 +4,6 @@ Each request continues the search for a moment and returns the results so far. T
 the search is ``done``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Sequence
 from time import monotonic

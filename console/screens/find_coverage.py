@@ -1,7 +1,5 @@
 """Find's report of what was searched and what was not. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence
 from dataclasses import dataclass
 

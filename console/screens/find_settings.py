@@ -1,7 +1,5 @@
 """Settings as entries for Find, with the titles and secrets that their models declare. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """The read-only Users screen: users, roles, and who has access to a key or prefix."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain

@@ -1,7 +1,5 @@
 """The applications that have settings, their active releases and their running instances."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress

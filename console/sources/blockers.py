@@ -9,8 +9,6 @@ holds for etcdctl's locks and elections, and for this client's. There are two ca
   reported only if there is more evidence than that (:meth:`KeyScan.is_orphan`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final

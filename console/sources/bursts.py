@@ -4,8 +4,6 @@ Changes under one prefix at about the same time form a burst. Keys that change c
 hide everything else, so their changes are only counted.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Find's catalog of applications, settings, services and instances."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import Counter

@@ -1,7 +1,5 @@
 """The source for all locks and elections: holders, waiters, blockers and history."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Deleted keys that can be restored."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from ...client.streams.watch import WatchEvent, WatchFilter

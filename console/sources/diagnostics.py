@@ -1,7 +1,5 @@
 """The doctor's observations of the cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from typing import Final

@@ -1,7 +1,5 @@
 """The source for the leases that expire first, and their keys."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Collection, Sequence

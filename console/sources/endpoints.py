@@ -1,7 +1,5 @@
 """The source for the state of the client's balancer."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import deque

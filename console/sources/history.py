@@ -1,7 +1,5 @@
 """The current and past versions of a range of keys."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Watches that follow a range of keys and read its history."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Sequence
 from contextlib import aclosing, suppress

@@ -1,7 +1,5 @@
 """Instance lifetimes, reconstructed from the versions of registration keys. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence

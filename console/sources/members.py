@@ -1,7 +1,5 @@
 """The member list and the status of each member."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress

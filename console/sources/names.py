@@ -1,7 +1,5 @@
 """The keys of a prefix that is too large for a history."""
 
-from __future__ import annotations
-
 import asyncio
 from time import monotonic
 from typing import Final

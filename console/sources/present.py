@@ -1,7 +1,5 @@
 """The latest revision, the oldest uncompacted revision, and the user's permissions."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Sequence
 from typing import Final

@@ -5,8 +5,6 @@ the oldest claim holds the lock. Elections use the same layout. A semaphore's li
 so a semaphore looks like a lock.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Recent changes to a key range."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from time import time
 from typing import Final

@@ -1,7 +1,5 @@
 """History sources for the Overview screen's recent events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

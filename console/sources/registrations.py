@@ -1,7 +1,5 @@
 """The current and past instances of all services."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The release history of one application and environment."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The base class of Find's sources, which read only while a request is waiting for them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator, Sequence
 from time import monotonic

@@ -1,7 +1,5 @@
 """The search of key names and key values."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Sequence

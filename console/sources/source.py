@@ -1,7 +1,5 @@
 """The base class of sources, and the cache that starts and stops them."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Collection, Coroutine, Hashable

@@ -1,7 +1,5 @@
 """The versions of keys that have been read so far (sans-I/O)."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

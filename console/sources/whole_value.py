@@ -1,7 +1,5 @@
 """The complete value of a version that a history keeps only the start of."""
 
-from __future__ import annotations
-
 from ..notes import Notes
 from ..reader import Reader
 from .source import Source

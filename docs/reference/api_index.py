@@ -4,8 +4,6 @@ Each page with ``:::`` directives becomes a section. Members are read from the s
 attributes that Python adds to a class differ between versions.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re

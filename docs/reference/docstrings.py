@@ -4,8 +4,6 @@ It converts Sphinx roles (``:class:`Client```) to links, and hides members that 
 ``:meta private:``.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

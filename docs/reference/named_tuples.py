@@ -3,8 +3,6 @@
 Without a constructor, the fields under ``Args:`` have no types and fail the strict build.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import griffe

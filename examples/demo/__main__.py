@@ -4,8 +4,6 @@ It runs the bundled server in temporary directories and removes them at the end.
 ``--etcd PATH`` runs the cluster on a real etcd instead.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -1,7 +1,5 @@
 """Four ways to choose a balancing policy."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The leader is killed, and rejoins as a follower."""
 
-from __future__ import annotations
-
 import time
 
 from screen import show

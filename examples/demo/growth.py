@@ -1,7 +1,5 @@
 """The cluster grows by a learner, which becomes a voter."""
 
-from __future__ import annotations
-
 import time
 
 from failover import has_caught_up, since

@@ -1,7 +1,5 @@
 """One member: put, get, transactions, watches and leases."""
 
-from __future__ import annotations
-
 import time
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """A follower hangs, and each balancing policy handles it differently."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import AsyncExitStack

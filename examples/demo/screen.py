@@ -1,7 +1,5 @@
 """The demo's output: at most 80 columns, in color only on a terminal."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A client that writes and one that watches, while members fail and join."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter

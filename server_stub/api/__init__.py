@@ -3,8 +3,6 @@
 Start with call.py, which defines a service and the context that it receives.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Requests and responses may be raw messages; see :mod:`..auth.names`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The credentials that each RPC requires while authentication is enabled."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import Enum, auto
 from typing import Final

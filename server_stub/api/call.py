@@ -13,8 +13,6 @@ A service is a class with one ``async`` method per RPC. The listener runs a :cla
 - The listener cancels the method when the client disconnects or the deadline passes.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final

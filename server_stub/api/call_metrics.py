@@ -1,7 +1,5 @@
 """Metrics of client RPCs, with the names that grpc-prometheus and etcd use."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final

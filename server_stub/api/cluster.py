@@ -1,7 +1,5 @@
 """The Cluster service."""
 
-from __future__ import annotations
-
 from ...protos import rpcs
 from ...protos.etcdserverpb import (
     MemberAddRequest,

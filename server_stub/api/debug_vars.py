@@ -1,7 +1,5 @@
 """The ``/debug/vars`` endpoint, with the command line and the Raft status in etcd's format."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The Downgrade RPC of the Maintenance service."""
 
-from __future__ import annotations
-
 import re
 from typing import Final, cast
 

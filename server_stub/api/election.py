@@ -1,7 +1,5 @@
 """The Election service: leader election for clients."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 from typing import Final

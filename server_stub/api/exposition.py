@@ -4,8 +4,6 @@ Whole numbers have no ``.0``, labels and metrics are sorted by name, and a count
 have to end in ``_total``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final, Literal

@@ -4,8 +4,6 @@ Bytes are Base64, 64-bit integers are strings, and unset fields are omitted. A s
 response per line. The paths and the error format are etcd's.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

@@ -1,7 +1,5 @@
 """Response headers."""
 
-from __future__ import annotations
-
 from ...protos.etcdserverpb import RangeResponse, ResponseHeader
 from ..mvcc.store import Store
 from ..raft.core import Raft

@@ -1,7 +1,5 @@
 """The ``grpc.health.v1`` service, for load balancers and clients."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator

@@ -1,7 +1,5 @@
 """The HTTP endpoints for health, version and metrics."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Awaitable, Callable, Mapping
 from functools import cached_property

@@ -4,8 +4,6 @@ Each :class:`Method` is wrapped once, when the services are created. The wrapper
 is a plain function, so it adds no coroutine to a call that needs no authentication.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import aclosing
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The KV service."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from typing import Final, cast
 

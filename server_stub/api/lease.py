@@ -1,7 +1,5 @@
 """The Lease service."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import cast
 

@@ -1,7 +1,5 @@
 """The Lock service: a server-side mutex for clients that do not implement one."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...protos import rpcs

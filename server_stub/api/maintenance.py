@@ -1,7 +1,5 @@
 """The Maintenance service."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

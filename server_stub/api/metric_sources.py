@@ -1,7 +1,5 @@
 """Tables that map etcd's metric names to the values that they report."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, Literal, NamedTuple
 

@@ -4,8 +4,6 @@ The member's components keep plain counters, which this module reads on each scr
 cost of metrics off the request path.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final
 

@@ -12,8 +12,6 @@ put has its key or an earlier delete covers it. It follows that:
 The two branches of a transaction exclude each other, so they do not see each other's writes.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -6,8 +6,6 @@ As in etcd 3.6, a probe is a list of named checks, and each check also has its o
 ``/livez`` must not depend on a quorum, because restarting a member does not bring one back.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Final

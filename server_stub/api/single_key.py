@@ -4,8 +4,6 @@ The store keeps each key-value serialized, so the response is put together from 
 the slicing, parsing and serializing of :mod:`..apply.ranges`, which gives the same response.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...protos.etcdserverpb import RangeRequest, RangeResponse

@@ -1,7 +1,5 @@
 """Execution of long work on the event loop without blocking other calls."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

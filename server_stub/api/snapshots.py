@@ -1,7 +1,5 @@
 """The Maintenance RPCs that need a copy of the whole backend: Snapshot and Hash."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import AsyncIterator

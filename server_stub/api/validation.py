@@ -3,8 +3,6 @@
 The rules and their order are etcd's, so a request with two faults gets the same error as from etcd.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...protos.errors import (

@@ -3,8 +3,6 @@
 The keys match those of etcd's Go concurrency package, so its users share the same queues.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import aclosing

@@ -1,7 +1,5 @@
 """The Watch service. One stream carries any number of watches."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator

@@ -1,7 +1,5 @@
 """The active alarms of the cluster, stored in the backend."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...protos.etcdserverpb import CORRUPT, NONE, NOSPACE, AlarmMember, AlarmRequest, AlarmResponse

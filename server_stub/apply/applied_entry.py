@@ -1,7 +1,5 @@
 """The result of applying one log entry."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from google.protobuf.message import Message

@@ -14,8 +14,6 @@ The checks around each request are etcd's:
   identical, although their backends differ in size.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple, TypeAlias, cast
 

@@ -1,7 +1,5 @@
 """The effect of lease requests on the lessor, the stored lease records and the keys."""
 
-from __future__ import annotations
-
 from ...protos import leasepb
 from ...protos.etcdserverpb import (
     LeaseCheckpointRequest,

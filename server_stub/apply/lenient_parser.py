@@ -6,8 +6,6 @@ validates them. This parser has no depth limit, and it drops unknown fields. It 
 only after the library has failed.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError, Message

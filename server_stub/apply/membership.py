@@ -1,7 +1,5 @@
 """The cluster's members and version, as of the last applied entry."""
 
-from __future__ import annotations
-
 import json
 import logging
 from dataclasses import replace

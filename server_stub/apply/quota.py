@@ -1,7 +1,5 @@
 """The space quota: request costs, and the check against the backend's size."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from ...protos.etcdserverpb import PutRequest, TxnRequest

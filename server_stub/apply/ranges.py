@@ -1,7 +1,5 @@
 """Range requests with etcd's limits, filters and sorting, run in slices for large ranges."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import lru_cache

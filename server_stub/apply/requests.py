@@ -1,7 +1,5 @@
 """The format of requests in the log, as written by the bundled server and each etcd release."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any, Final, cast

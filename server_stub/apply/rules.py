@@ -13,8 +13,6 @@ they change at the same log index on every member:
 A cluster that contains an etcd always uses etcd's rules, because the etcd cannot use any others.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from enum import IntEnum

@@ -4,8 +4,6 @@ A sample of the rows provides bounds that split them into many small buckets, wh
 separately. The sample is random, because taking every n-th row could match a pattern in the data.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from operator import itemgetter
 from random import Random

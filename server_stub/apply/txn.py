@@ -9,8 +9,6 @@ Nothing here recurses, because etcd commits transactions that are nested as deep
 comparison can cover the whole store.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable
 from dataclasses import dataclass

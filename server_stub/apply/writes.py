@@ -1,7 +1,5 @@
 """Puts, deletions and transactions on the store."""
 
-from __future__ import annotations
-
 from ...protos.errors import KEY_NOT_FOUND, LEASE_NOT_FOUND, Refused
 from ...protos.etcdserverpb import (
     DeleteRangeRequest,

@@ -4,8 +4,6 @@ The rules are those of etcd 3.7. A write is checked when its log entry is applie
 every member reaches the same decision, and a permission revoked in the meantime no longer counts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final, Protocol
 

@@ -1,7 +1,5 @@
 """JSON Web Tokens. Any member with the key can verify them, so they survive a restart."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Callable

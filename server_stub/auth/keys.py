@@ -1,7 +1,5 @@
 """The keys that a user's permissions cover."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable, Iterable
 

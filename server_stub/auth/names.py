@@ -7,8 +7,6 @@ names has a *raw* variant here, with the same wire format and ``bytes`` in place
 In memory a name is a ``str``, with undecodable bytes as lone surrogates (PEP 383).
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, cast
 
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorProto

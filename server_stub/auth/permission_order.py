@@ -9,8 +9,6 @@ sorted list with one appended element it acts as a stable insertion, unless the 
 elements. This module implements only the steps that lists of that size can reach.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections.abc import Sequence
 from itertools import pairwise

@@ -10,8 +10,6 @@ The tree is a red-black tree (Cormen et al., Introduction to Algorithms, chapter
 receives the permissions in etcd's order. Source of the search rules: etcd's pkg/adt.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias

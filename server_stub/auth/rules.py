@@ -5,8 +5,6 @@ The base class does what etcd does. :class:`LegacyAuthRules` does what bundled m
 state.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

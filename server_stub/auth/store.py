@@ -7,8 +7,6 @@ apply time belongs in :mod:`..api.auth`, before the entry is proposed.
 A request may be a raw message (see :mod:`.names`), so names are read with ``decode_name``.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections.abc import Callable, Mapping
 from copy import copy

@@ -3,8 +3,6 @@
 Each login goes through the log, so every member knows every token. Tokens are kept only in memory.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from string import ascii_letters
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """The user on whose behalf a request runs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The page layout. Source: bbolt's page.go, bucket.go and meta.go, version 2 of the format."""
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 

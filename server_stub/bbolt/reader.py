@@ -4,8 +4,6 @@ Inconsistent pages raise an error. Corruption inside a key or value goes undetec
 has no checksums for data. A snapshot's trailing SHA-256 covers that.
 """
 
-from __future__ import annotations
-
 import mmap
 import struct
 from collections.abc import Iterator

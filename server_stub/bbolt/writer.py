@@ -3,8 +3,6 @@
 It keeps only a few pages in memory, plus the first key of each branch page.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain

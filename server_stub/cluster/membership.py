@@ -4,8 +4,6 @@ An ID is computed once, when the cluster is bootstrapped or the member is added.
 even if the member's URLs change.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable, Sequence

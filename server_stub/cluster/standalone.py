@@ -5,8 +5,6 @@ log, and removes all other members. Acknowledged writes that never reached this 
 The cluster ID stays the same, and the removed member IDs can never rejoin.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

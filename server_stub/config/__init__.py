@@ -5,8 +5,6 @@ the command line overrides the environment, and a configuration file replaces bo
 raise ``FlagError`` before the server opens its data directory or any port.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import ip_address

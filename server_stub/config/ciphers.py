@@ -1,7 +1,5 @@
 """Translation of the IANA cipher suite names in ``--cipher-suites`` to OpenSSL's names."""
 
-from __future__ import annotations
-
 from typing import Final
 
 _KEY_EXCHANGES: Final = {"ECDHE_ECDSA": "ECDHE-ECDSA-", "ECDHE_RSA": "ECDHE-RSA-", "RSA": ""}

@@ -1,7 +1,5 @@
 """A command-line parser that follows Go's flag package."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from .flag import FlagError

@@ -1,7 +1,5 @@
 """The feature gates of etcd 3.7 and their effect on the bundled server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, Literal

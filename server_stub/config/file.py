@@ -5,8 +5,6 @@ wins, and a whole number may be written as a float. It also accepts some forms t
 such as ``10m`` for a duration or a quoted number.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The ``Flag`` class, which describes a flag and binds it to a field of a settings dataclass."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ declares the rest, which have no dedicated field, are ignored, or are rejected. 
 ignored flag always logs a warning.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from . import values as read

@@ -1,7 +1,5 @@
 """The command line of ``etcd-pinwheel-server restore``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

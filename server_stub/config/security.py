@@ -1,7 +1,5 @@
 """TLS and token settings, their flags, and the checks across those flags."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The server's typed settings, each declared with the flag that sets it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

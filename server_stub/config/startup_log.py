@@ -1,7 +1,5 @@
 """The fields of the startup log line, which lists all settings under etcd's field names."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import fields
 from pathlib import Path

@@ -4,8 +4,6 @@ Each parser converts text to a typed value or raises ``ValueError`` with the rea
 the flag's name to the error.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """YAML parsing for ``--config-file``, with limits on nesting and alias expansion."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain
 from typing import Final

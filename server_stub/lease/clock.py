@@ -1,7 +1,5 @@
 """The clock for lease expiry."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -8,8 +8,6 @@ Leases expire only on the *primary* lessor, which is the leader's. On other memb
 until a log entry revokes it, so members never disagree about which leases exist.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field

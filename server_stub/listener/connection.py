@@ -1,7 +1,5 @@
 """Protocol detection for new connections."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from typing import Final

@@ -1,7 +1,5 @@
 """State shared by all connections of a listener."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from typing import Protocol

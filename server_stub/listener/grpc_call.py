@@ -1,7 +1,5 @@
 """The life cycle of a gRPC call: receiving requests, running the method, sending responses."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Coroutine, Sequence

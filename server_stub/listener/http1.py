@@ -1,7 +1,5 @@
 """HTTP/1.1 on the client port, with h11."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncGenerator, Iterable, Mapping

@@ -1,7 +1,5 @@
 """The asyncio driver of an HTTP/2 connection: reads, writes, timers and shutdown."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

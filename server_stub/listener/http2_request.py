@@ -1,7 +1,5 @@
 """Non-gRPC requests over HTTP/2, such as ``curl https://.../health``."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import aclosing

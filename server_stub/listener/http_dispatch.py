@@ -1,7 +1,5 @@
 """Routing of non-gRPC requests, for HTTP/1.1 and HTTP/2."""
 
-from __future__ import annotations
-
 import json
 import logging
 import re

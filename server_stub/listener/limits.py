@@ -1,7 +1,5 @@
 """Size limits and timeouts for client connections."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

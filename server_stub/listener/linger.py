@@ -1,7 +1,5 @@
 """Lingering close, which lets the client receive the last message."""
 
-from __future__ import annotations
-
 import asyncio
 
 

@@ -1,7 +1,5 @@
 """The listener: gRPC over HTTP/2 and plain HTTP/1.1 on one port."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl as tls

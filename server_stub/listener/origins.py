@@ -5,8 +5,6 @@ host whitelist stops DNS rebinding, because such requests carry the site's host 
 whether the page may read the responses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Responses to rejected HTTP/2 requests."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Parsing of HTTP/2 request headers, for gRPC and plain requests."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType

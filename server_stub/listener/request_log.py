@@ -5,8 +5,6 @@ at debug level. A failed call with a sampled trace is logged at info level, at m
 Warnings are rate-limited too, because logging would slow an overloaded server further.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The request iterator of a client-streaming call."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Callable

@@ -17,8 +17,6 @@ the bundled server by default. Pass ``binary=`` to run a real etcd with the same
 Names are imported lazily, because every pytest run imports the plugin in this package.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...base.lazy import lazy_attributes

@@ -1,7 +1,5 @@
 """The base class of subprocess and in-process members."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 import weakref

@@ -4,8 +4,6 @@ Keys and leases are restored through the log, like any other write. The revision
 goes back, and clients keep their connections, watches and monotonic reads.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import groupby, islice

@@ -1,7 +1,5 @@
 """Identification of the member that opened a peer connection."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -3,8 +3,6 @@
 grpc is imported on the first call, so that the import does not delay member startup.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The generated TLS files of a local cluster."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 import weakref

@@ -1,7 +1,5 @@
 """A proxy that injects network faults between clients and a server."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Self
 

@@ -1,7 +1,5 @@
 """A watchdog that kills a member process when its parent dies."""
 
-from __future__ import annotations
-
 import subprocess
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A member that runs on an event loop in the current process."""
 
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import logging

@@ -1,7 +1,5 @@
 """A TCP load balancer in front of local members."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

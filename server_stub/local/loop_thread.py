@@ -1,7 +1,5 @@
 """A background event loop for blocking callers."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable, Coroutine

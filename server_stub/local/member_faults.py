@@ -1,7 +1,5 @@
 """The steps that inject and repair faults in a local cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Membership changes that are retried until the cluster accepts them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final
 

@@ -4,8 +4,6 @@ A connection's first bytes identify its caller (:mod:`.callers`), and the proxy 
 target. Each direction between two members can therefore be blocked or delayed separately.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping

@@ -1,7 +1,5 @@
 """Output capture for member processes."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import deque

@@ -1,7 +1,5 @@
 """Reservation of free loopback ports."""
 
-from __future__ import annotations
-
 import socket
 import weakref
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A member that runs as a subprocess."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

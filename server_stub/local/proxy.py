@@ -5,8 +5,6 @@ that looks like packet loss and retransmission. The classes are not thread-safe 
 event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import socket

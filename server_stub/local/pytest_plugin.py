@@ -15,8 +15,6 @@ and ``etcd_options`` does not apply.
 This module imports only pytest, because every pytest run loads it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 

@@ -5,8 +5,6 @@ it, and so that it still serves ``atexit`` handlers. It exits and deletes its fi
 closes, even if pytest is killed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

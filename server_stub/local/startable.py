@@ -1,7 +1,5 @@
 """The context manager protocol shared by members and clusters."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from types import TracebackType
 from typing import Self

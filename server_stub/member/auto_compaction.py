@@ -1,7 +1,5 @@
 """Automatic compaction: ``--auto-compaction-mode`` and ``--auto-compaction-retention``."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import deque

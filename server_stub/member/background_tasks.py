@@ -1,7 +1,5 @@
 """A member's background tasks."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Coroutine

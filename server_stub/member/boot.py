@@ -5,8 +5,6 @@ The backend records the last applied entry, and the Raft configuration at that e
 are replayed if they are known to be committed. The leader decides about the rest.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager

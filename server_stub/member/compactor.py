@@ -1,7 +1,5 @@
 """The background task that deletes compacted revisions."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import deque

@@ -1,7 +1,5 @@
 """Fast leader election at startup."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

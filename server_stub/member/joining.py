@@ -8,8 +8,6 @@ A restart reads the identity from the data directory and ignores the ``--initial
 does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Startup and shutdown of a member."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress

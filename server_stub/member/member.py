@@ -1,7 +1,5 @@
 """The components of a member, and their wiring."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 

@@ -1,7 +1,5 @@
 """A member's handlers for the messages and requests of its peers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The entry in which a starting member publishes its name and client URLs."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable

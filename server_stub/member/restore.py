@@ -9,8 +9,6 @@ directory itself is never renamed, so it can be a mount point, a symlink or the 
 directory. The server does not start on a staged restore, and the next restore discards it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

@@ -5,8 +5,6 @@ release, as if its binary had been replaced. The procedure is therefore the same
 enable the downgrade, restart the members one at a time, and wait.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Collection

@@ -1,7 +1,5 @@
 """The interface between the store and its persistent B+tree."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from enum import StrEnum
 from typing import Final, Protocol

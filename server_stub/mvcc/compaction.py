@@ -1,7 +1,5 @@
 """Physical compaction: hash the stored revisions and delete the obsolete ones, in batches."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Final

@@ -15,8 +15,6 @@ at the key's tombstone in that revision, which has two consequences:
 Source: etcd's server/storage/mvcc/hash.go and key_index.go, and the 38 constants in its tests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator, Sequence, Set
 from typing import Final, NamedTuple, Protocol
 

@@ -6,8 +6,6 @@ quarter of the memory. If the key is then deleted, the revision key of the tombs
 The encoding is private to :class:`Index`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from itertools import chain, islice

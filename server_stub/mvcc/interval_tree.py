@@ -1,7 +1,5 @@
 """An interval tree, implemented as a treap, that finds the key ranges containing a key."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from typing import TypeAlias
 

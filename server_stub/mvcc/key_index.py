@@ -15,8 +15,6 @@ is empty while the key does not exist:
 - ``version`` is 0 if the open generation is empty, and at least its length otherwise.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from operator import itemgetter
 from typing import Final

@@ -1,7 +1,5 @@
 """Recovery of the index from the B+tree."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -7,8 +7,6 @@ them. In the B+tree, the key of a tombstone has the suffix ``t``.
 Source: etcd's data model documentation.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import Final, TypeAlias
 

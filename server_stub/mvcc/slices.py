@@ -6,8 +6,6 @@ requests responsive, :mod:`..replication.consensus` (log entries) and :mod:`..ap
 (reads) return to the event loop between slices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from typing import Final, TypeAlias, TypeVar
 

@@ -1,7 +1,5 @@
 """A sorted mapping, stored like the leaves of a B+tree."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from itertools import accumulate, chain

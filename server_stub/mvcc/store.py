@@ -8,8 +8,6 @@ transaction ends, only that transaction sees its changes. Other reads see the pr
 which is still in the index and the B+tree.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Watchers and the bounded queues that deliver their events."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

@@ -16,8 +16,6 @@ and receive whole revisions from the B+tree. A victim has a batch that did not f
 Source: etcd's server/storage/mvcc/watchable_store.go, for the groups and their observable behavior.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import Final

@@ -1,7 +1,5 @@
 """Cluster information for a server that is not a member yet."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Sequence

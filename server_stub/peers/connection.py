@@ -1,7 +1,5 @@
 """A connection between two members. It speaks HTTP/1.1 through h11 until it becomes a stream."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """State that all of a member's peer connections share."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

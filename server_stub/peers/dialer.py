@@ -1,7 +1,5 @@
 """Outgoing peer connections over TCP or Unix sockets, with optional TLS."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable

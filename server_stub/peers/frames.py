@@ -16,8 +16,6 @@ Both ends of a connection track the term and the last index.
 Source: etcd's server/etcdserver/api/rafthttp (msg_codec.go, msgappv2_codec.go).
 """
 
-from __future__ import annotations
-
 import struct
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ IDs are hexadecimal. The statuses and texts of rejections are etcd's, because et
 No rejection uses 403: an etcd that gets it for a message assumes that it was removed, and stops.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus

@@ -3,8 +3,6 @@
 :mod:`.http_handlers` is the server side.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Handlers for non-Raft requests from peers and from servers that are about to join."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Mapping

@@ -4,8 +4,6 @@ Its connections start with a 48-byte greeting in each direction. A member that r
 with an unknown version logs it, and replies with its own greeting.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Size limits, concurrency limits and timeouts of the peer transport."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Final, Self
 

@@ -1,7 +1,5 @@
 """The peer port listener, which accepts connections and reads their HTTP requests."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """A remote member: its streams in both directions, and its connectivity."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

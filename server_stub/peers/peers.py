@@ -1,7 +1,5 @@
 """The peer transport of one member."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Collection, Iterable, Mapping, Sequence

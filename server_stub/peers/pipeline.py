@@ -1,7 +1,5 @@
 """The rafthttp pipeline: one POST per message, for a peer that has not opened a stream."""
 
-from __future__ import annotations
-
 from collections import deque
 from http import HTTPStatus
 from typing import Final

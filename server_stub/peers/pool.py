@@ -1,7 +1,5 @@
 """A pool of keep-alive connections for HTTP requests to one peer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager

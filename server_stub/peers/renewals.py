@@ -3,8 +3,6 @@
 One request per lease, as etcd sends them, costs several times as much CPU time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Sequence

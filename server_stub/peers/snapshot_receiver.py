@@ -1,7 +1,5 @@
 """Incoming snapshots, which are written to a file, verified and handed to the member."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Outgoing snapshots. Each request has a length-prefixed Raft message, then a bbolt file."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import hashlib

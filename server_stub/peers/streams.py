@@ -4,8 +4,6 @@ The receiving member dials, and the sending member writes messages into its resp
 of members has four streams: both types in :mod:`.frames`, in both directions.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Per-peer traffic statistics, for metrics and benchmarks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Entries make up most of the bytes and go to every follower, so they are serializ
 works because protobuf merges concatenated messages.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError

@@ -11,8 +11,6 @@ change is applied.
 Source: Raft thesis, chapter 4, and etcd-io/raft for the meaning of each change type.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import NamedTuple, TypeAlias

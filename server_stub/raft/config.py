@@ -1,7 +1,5 @@
 """Raft settings."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -9,8 +9,6 @@ The driver feeds it ticks, messages and proposals. After each input, the driver:
    each configuration change, and :meth:`Raft.applied` for all entries.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...protos import raftpb

@@ -9,8 +9,6 @@ A candidate counts its own vote, and sends its vote requests, only after the vot
 `Node.send_after_save`). A leader's term is therefore always durable.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 from ...protos import raftpb

@@ -1,7 +1,5 @@
 """Per-member invariants, which tests and the simulator check after every step."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...protos import raftpb

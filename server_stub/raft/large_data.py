@@ -1,7 +1,5 @@
 """Eviction of large entry payloads. Recent ones stay in memory, and the rest are read from disk."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import deque
 from typing import Final, Protocol

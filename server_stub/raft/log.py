@@ -1,7 +1,5 @@
 """The in-memory Raft log, with its saved, committed and applied indexes."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from itertools import pairwise

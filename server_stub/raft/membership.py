@@ -9,8 +9,6 @@ Three rules make that safe (etcd#7625):
    earlier ones.
 """
 
-from __future__ import annotations
-
 from ...protos import raftpb
 from . import replication
 from .confchange import AnyChange, Configuration, changed, leaves_joint

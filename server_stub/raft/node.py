@@ -4,8 +4,6 @@
 contain functions that operate on this state. :class:`.core.Raft` combines them.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field

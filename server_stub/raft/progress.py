@@ -1,7 +1,5 @@
 """The leader's replication progress and flow control for each member."""
 
-from __future__ import annotations
-
 from collections import deque
 from enum import Enum
 

@@ -1,7 +1,5 @@
 """Proposals, which the leader appends and followers forward to the leader."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ...protos import raftpb

@@ -6,8 +6,6 @@ acknowledgments and votes never count.
 Source: Raft thesis, chapter 3 and section 4.3 (joint consensus).
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field

@@ -8,8 +8,6 @@ round also confirms all earlier rounds. The leader numbers the rounds itself, so
 cannot be confused with the original (etcd#20418).
 """
 
-from __future__ import annotations
-
 from ...protos import raftpb
 from .messages import NO_MEMBER, Message
 from .node import Node, PendingRead, ReadState, Role

@@ -1,7 +1,5 @@
 """Log replication (paper 5.3)."""
 
-from __future__ import annotations
-
 from ...protos import raftpb
 from . import reads
 from .messages import Message

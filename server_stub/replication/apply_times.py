@@ -1,7 +1,5 @@
 """Apply durations by request type, and the warning about slow entries."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Log lines for changes to members, users and roles, with etcd's messages and fields."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Mapping
 from typing import Any, Final

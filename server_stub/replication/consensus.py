@@ -15,8 +15,6 @@ Raft holds back votes and acknowledgments until the save that they depend on com
 messages, such as heartbeats and read indexes, never wait for the disk.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

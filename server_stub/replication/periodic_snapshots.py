@@ -1,7 +1,5 @@
 """A snapshot every ``--snapshot-count`` entries, which bounds the log size and startup time."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from concurrent.futures import Executor

@@ -1,7 +1,5 @@
 """Dispatch of Raft events to a member's services."""
 
-from __future__ import annotations
-
 from ...protos import raftpb
 from ..apply.applied_entry import AppliedEntry
 from ..apply.membership import Membership

@@ -9,8 +9,6 @@ A driver (:mod:`.consensus`) repeats these steps in order:
 All decisions are made here or in Raft, so they can be tested without a disk, a network or a clock.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Final, TypeAlias

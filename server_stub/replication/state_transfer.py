@@ -14,8 +14,6 @@ After a crash before step 3, the member restarts with its old log and state. Aft
 :mod:`.member.boot` completes step 4.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading

@@ -5,8 +5,6 @@ member's view, so they are best effort. The checks that all members must agree o
 change is applied (:class:`.apply.membership.Membership`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Caller identification by token or client certificate, and password login."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from typing import Final, cast

@@ -1,7 +1,5 @@
 """The leader's task that executes the decisions of :class:`.LearnerMonitor`."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

@@ -6,8 +6,6 @@ revision. The periodic checks raise the CORRUPT alarm, which stops writes on the
 :mod:`.divergence` has the check that runs by default and affects only the member that differs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

@@ -14,8 +14,6 @@ A CORRUPT alarm only triggers a comparison too. Any client can raise one, and an
 itself corrupt names the healthy members.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

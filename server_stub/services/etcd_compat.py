@@ -4,8 +4,6 @@ They use this member's applied state, so they miss a change that commits while t
 flight.
 """
 
-from __future__ import annotations
-
 from ...protos.errors import PERMISSION_DENIED, UNKNOWN_METHOD, Refused
 from ...protos.etcdserverpb import AlarmRequest, AlarmType, InternalRaftRequest
 from ..apply.applier import Applier

@@ -7,8 +7,6 @@ stop writes on the healthy members too.
 The record is a file next to the store. Inside the store, snapshots would copy it to other members.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """HashKV for clients, peers and this member's own corruption checks."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Leadership transfer, for ``MoveLeader`` requests and for graceful shutdown."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

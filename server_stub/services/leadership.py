@@ -5,8 +5,6 @@ changes. :class:`Leadership` connects it to the rest of the member, confirms lea
 index, and lets callers wait for a leader.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

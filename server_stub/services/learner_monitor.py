@@ -19,8 +19,6 @@ Each step changes one voter, so the quorums overlap. No step depends on the next
 leader decides from the current membership alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import ClassVar, Final

@@ -4,8 +4,6 @@ Only the leader knows a learner's progress, so other members forward the request
 :mod:`.learner_monitor` decides when to promote automatically.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence

@@ -7,8 +7,6 @@ it. The revocation therefore carries the old term. If the successor was elected 
 applies the entry before renewing anything. Otherwise the entry is overwritten.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

@@ -7,8 +7,6 @@ a new leader would resume from a checkpoint, that checkpoint is cleared through 
 client gets the response.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence

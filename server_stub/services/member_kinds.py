@@ -1,7 +1,5 @@
 """Detection of which members run the bundled server and which run etcd."""
 
-from __future__ import annotations
-
 from ..apply.membership import Membership
 from ..peers import Peers
 from ..peers.headers import Program

@@ -1,7 +1,5 @@
 """Password hashing. bcrypt is slow by design, so it runs in threads, off the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable

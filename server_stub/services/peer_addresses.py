@@ -1,7 +1,5 @@
 """The set of peers that the transport connects to."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..apply.membership import Membership

@@ -15,8 +15,6 @@ An applied entry is matched to its caller by its data, which is unique because i
 ID. A membership change is matched by its ID.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import deque

@@ -23,8 +23,6 @@ arrives. This handles three known hazards:
 only once it has committed an entry in its own term.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator

@@ -3,8 +3,6 @@
 Any member can propose these changes. Only the leader promotes; see :mod:`.learner_promotion`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 

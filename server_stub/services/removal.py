@@ -1,7 +1,5 @@
 """Shutdown of a member that was removed from its cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from typing import Final

@@ -1,7 +1,5 @@
 """Request and lease IDs that are unique across members and restarts."""
 
-from __future__ import annotations
-
 from typing import Final
 
 _TIME_MASK: Final = (1 << 40) - 1

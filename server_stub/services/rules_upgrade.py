@@ -1,7 +1,5 @@
 """The switch between the apply rules in :mod:`..apply.rules`, during a rolling upgrade."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Collection

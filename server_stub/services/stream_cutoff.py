@@ -1,7 +1,5 @@
 """Termination of require-leader streams after the member has had no leader for too long."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import aclosing

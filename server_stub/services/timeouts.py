@@ -1,7 +1,5 @@
 """Selection of the error for a request that timed out."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...protos.errors import (

@@ -3,8 +3,6 @@
 These measures apply before a transaction is proposed. Once it is in the log, it is too late.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from ...protos.errors import KEY_NOT_FOUND, Refused

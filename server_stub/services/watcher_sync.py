@@ -1,7 +1,5 @@
 """The background task that sends missed events to unsynced watchers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

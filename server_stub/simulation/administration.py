@@ -1,7 +1,5 @@
 """An operator's changes to a cluster. Each change runs on the leader and is idempotent."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """The bridge between simulated threads and tasks."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable, Coroutine, Generator

@@ -1,7 +1,5 @@
 """The CPU of a simulated member: the cost of each kind of work, and how the cores are shared."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import deque

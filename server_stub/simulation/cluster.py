@@ -1,7 +1,5 @@
 """The cluster that a scenario receives."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from datetime import datetime

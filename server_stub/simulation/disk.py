@@ -1,7 +1,5 @@
 """Disk timing. The files are real, but an fsync takes only virtual time."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Executor, Future

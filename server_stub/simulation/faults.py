@@ -1,7 +1,5 @@
 """Random faults that a correct application must survive. None of them loses data."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from contextlib import ExitStack, suppress

@@ -1,7 +1,5 @@
 """A reverse proxy in front of the members that balances each gRPC request."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Simulated machines."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import math

@@ -1,7 +1,5 @@
 """A TCP load balancer in front of the members."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import closing, suppress

@@ -3,8 +3,6 @@
 Tasks can use them too, as long as they need not wait.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from queue import Empty
 from threading import get_ident

@@ -1,7 +1,5 @@
 """An asyncio event loop in virtual time, on which several simulated processes run."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -1,7 +1,5 @@
 """A simulated host that runs the bundled server."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import shutil

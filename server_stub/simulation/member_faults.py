@@ -1,7 +1,5 @@
 """The steps that inject and repair faults in a simulated cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import ExitStack
 

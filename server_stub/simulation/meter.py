@@ -1,7 +1,5 @@
 """The work that a simulated member receives: counted by client, and charged to the member's CPU."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Addresses, names, and the links that carry bytes between hosts."""
 
-from __future__ import annotations
-
 import math
 import socket
 import struct

@@ -1,7 +1,5 @@
 """asyncio's networking API on the simulated network."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys

@@ -1,7 +1,5 @@
 """Non-blocking sockets and ``poll`` for simulated threads."""
 
-from __future__ import annotations
-
 import errno
 import os
 from copy import copy

@@ -1,7 +1,5 @@
 """The environment of the code on a simulated host."""
 
-from __future__ import annotations
-
 import errno
 import socket
 import threading

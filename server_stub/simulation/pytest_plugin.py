@@ -12,8 +12,6 @@ depend on them, are therefore set up and torn down within the call. All others w
 Every pytest run loads this module, so it imports the simulation only on first use.
 """
 
-from __future__ import annotations
-
 import inspect
 import os
 import shlex

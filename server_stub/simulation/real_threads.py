@@ -9,8 +9,6 @@ waits for something that a thread could complete. Polling looks like any other s
 thread gets a short time even without such a wait.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import warnings

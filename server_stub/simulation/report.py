@@ -1,7 +1,5 @@
 """The description of a failed simulation."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

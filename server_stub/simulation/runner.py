@@ -1,7 +1,5 @@
 """The life cycle of a simulation."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,7 +1,5 @@
 """The call of a scenario: async, blocking, or a plain function that returns a coroutine."""
 
-from __future__ import annotations
-
 import asyncio
 import dis
 import inspect

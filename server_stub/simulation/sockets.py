@@ -3,8 +3,6 @@
 Like a kernel, this module keeps working while the process that owns a socket is paused.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections import deque

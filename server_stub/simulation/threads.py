@@ -8,8 +8,6 @@ client. Unlike function entries, these points do not depend on imports, caches o
 seed replays in a fresh process.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable, Iterable

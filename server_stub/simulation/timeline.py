@@ -1,7 +1,5 @@
 """The events of a simulation."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The hosts of a simulation, and the faults of the network between them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import permutations

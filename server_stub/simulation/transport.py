@@ -1,7 +1,5 @@
 """An asyncio transport on a simulated socket."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextvars import copy_context

@@ -1,7 +1,5 @@
 """Inspection of what a task or a thread waits for."""
 
-from __future__ import annotations
-
 import asyncio
 import dis
 import gc

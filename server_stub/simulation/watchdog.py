@@ -3,8 +3,6 @@
 Real time is counted in short ticks, so a process that was suspended does not look stuck.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 import time

@@ -6,8 +6,6 @@ hashed too, so that no name can collide with a hashed key. UTF-8 never contains 
 every UTF-8 name that fits is its own key.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from heapq import merge

@@ -1,7 +1,5 @@
 """The member's backend: a B+tree on disk (LMDB), committed by a background thread."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -11,8 +11,6 @@ The layout is etcd's, but the store's format is not. A directory that etcd wrote
 left unchanged. Unrelated files, such as a backup, are logged and otherwise left alone.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import struct

@@ -1,7 +1,5 @@
 """The permissions of the files and directories that a member creates."""
 
-from __future__ import annotations
-
 from typing import Final
 
 FILE_MODE: Final = 0o600

@@ -9,8 +9,6 @@ Buckets, keys and values are the same in both, with these exceptions:
   version, and a restored cluster determines its own.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace

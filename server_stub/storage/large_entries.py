@@ -1,7 +1,5 @@
 """An index of large entries in the write-ahead log, so that their data can leave memory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """A single-file LMDB environment, with batched writes and consistent copies."""
 
-from __future__ import annotations
-
 import errno
 import os
 import tempfile

@@ -7,8 +7,6 @@ bounds of its contents. It cannot check values, because LMDB has no checksums.
 Source: mdb.c in LMDB 0.9 (MDB_page, MDB_node, MDB_db, MDB_meta), 64-bit little-endian layout.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import sys

@@ -1,7 +1,5 @@
 """The log position of a backend, stored in META in the same batch as the entry's changes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A read-only copy of a backend, such as one received from another member."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Self
 

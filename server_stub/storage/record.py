@@ -8,8 +8,6 @@ A record's ``crc`` is the running CRC-32C of all record data up to and including
 checksum spans segments, because each segment starts with a record that carries it over.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterable
 from enum import IntEnum

@@ -7,8 +7,6 @@ Segments are preallocated. An append therefore changes no file metadata, and a f
 when a segment is created instead of in the middle of a record.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

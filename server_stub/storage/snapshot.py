@@ -5,8 +5,6 @@ the store's file. The format is ``snappb.snapshot``, a serialized ``raftpb.Snaps
 CRC-32C. The server never reads these files and writes them only for etcd's tools.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Statistics of a snapshot file, as ``etcdutl snapshot status`` reports them."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass
 from pathlib import Path

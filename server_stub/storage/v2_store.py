@@ -5,8 +5,6 @@ etcd 3.6 and older crash on a snapshot that lacks this data.
 Source: etcd's server/etcdserver/api/v2store, and api/membership/storev2.go.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from typing import Final, TypeAlias

@@ -5,8 +5,6 @@ this module can read etcd's. See :mod:`.record` for the framing, :mod:`.segment`
 :mod:`.wal_reader` for reading.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterable, Sequence

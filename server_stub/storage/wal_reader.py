@@ -9,8 +9,6 @@ Raft's invariants: terms and commit indexes never decrease, indexes have no gaps
 entry is overwritten.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Buffered writes, and reads that include them."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import islice

@@ -4,8 +4,6 @@ Public names are loaded on first use (PEP 562), so importing a part, such as
 ``etcd_pinwheel.server_stub``, loads only that part.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import TYPE_CHECKING
 

@@ -6,8 +6,6 @@ to date. A module that moved as a whole is an alias of the module at its new pat
 for a path that tests/promises records, or for a module with a class that can be pickled.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from functools import partial

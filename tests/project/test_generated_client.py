@@ -1,7 +1,5 @@
 """The blocking client is what client/regenerate.py makes of the asyncio client."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

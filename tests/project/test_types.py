@@ -1,7 +1,5 @@
 """The exact signatures are visible to type checkers, and the manual's first examples pass mypy."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

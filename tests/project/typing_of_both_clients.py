@@ -1,7 +1,5 @@
 """The types that type checkers must infer. Checked, never run: see test_types.py."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator, Mapping
 from datetime import timedelta
 from typing import assert_type

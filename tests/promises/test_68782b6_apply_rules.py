@@ -4,8 +4,6 @@ The entry that tells the rules apart lowers a permission that shares its key wit
 68782b6 replaces the permission, and etcd adds a second one.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

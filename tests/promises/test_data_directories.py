@@ -4,8 +4,6 @@
 ``datadirs-15d47e6.json`` what must be read from them.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

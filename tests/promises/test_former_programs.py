@@ -3,8 +3,6 @@
 tests/project/docs/test_snippets.py runs the code on the other archived pages.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A module that moved as a whole is still importable from its old path."""
 
-from __future__ import annotations
-
 import pickle
 from importlib import import_module
 from pkgutil import iter_modules

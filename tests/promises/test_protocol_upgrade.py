@@ -4,8 +4,6 @@
 and c was stopped so early that it needs a snapshot.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.support.previous_release import server_of

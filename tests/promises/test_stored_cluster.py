@@ -4,8 +4,6 @@ The tests share one cluster and one restored snapshot, so they must not change a
 shortest stored lease expires 120 seconds after a cluster starts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

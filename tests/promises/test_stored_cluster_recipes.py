@@ -3,8 +3,6 @@
 The tests share one member of the stored cluster. Each test changes only its own keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Pickles, cache files and client configuration that a release wrote are still readable."""
 
-from __future__ import annotations
-
 import pickle
 import socket
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The cluster that a release wrote accepts a membership change and survives SIGKILL afterwards."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -6,8 +6,6 @@ killed, ``recipes.db`` a snapshot of it, ``billing.json`` the local copy of a pr
 ``make_mirror`` has copied the settings, and in which the barrier ``doors`` is closed.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Programs written for an earlier release find everything they use, and call it as before."""
 
-from __future__ import annotations
-
 import copy
 import json
 import os

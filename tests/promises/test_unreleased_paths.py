@@ -4,8 +4,6 @@
 are in its ``surface-*.json`` instead.
 """
 
-from __future__ import annotations
-
 import json
 from importlib import import_module
 from pathlib import Path

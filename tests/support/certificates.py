@@ -1,7 +1,5 @@
 """Certificates for tests, signed by a temporary CA."""
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ tests/promises sets the environment variables ``EXAMPLES`` and ``INTEGRATION_DOC
 tests on the files of an earlier release.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Go programs for tests, built with Debian's etcd packages."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The Java gRPC example, built with Debian's packages."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

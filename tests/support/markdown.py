@@ -1,7 +1,5 @@
 """Read tables and examples from the documentation."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

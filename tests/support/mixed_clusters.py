@@ -1,7 +1,5 @@
 """Flags and checks for clusters of both etcd and bundled members."""
 
-from __future__ import annotations
-
 import json
 import urllib.request
 from contextlib import suppress

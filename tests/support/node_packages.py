@@ -1,7 +1,5 @@
 """Installation of the npm packages that tests run with Node."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Polling for background work, and checks for leftover connections."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import time

@@ -1,7 +1,5 @@
 """Build the distributions, and list the files that an installation must contain."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The names of the package itself, which are loaded on first use."""
 
-from __future__ import annotations
-
 import ast
 import re
 from importlib.metadata import version

@@ -16,8 +16,6 @@ or from its peers for 15 s. ``--fault freeze`` pauses all members for 10 s, afte
 clients have had 24 s to start.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import os

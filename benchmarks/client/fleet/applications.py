@@ -1,7 +1,5 @@
 """The applications of a fleet: real clients that send requests at random times."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Callable

@@ -5,8 +5,6 @@ simple tokens and the default bcrypt cost. A cost is the CPU time of all three p
 by the number of operations.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import ssl

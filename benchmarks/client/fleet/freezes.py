@@ -1,7 +1,5 @@
 """The recovery of large fleets from a freeze of all members."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace

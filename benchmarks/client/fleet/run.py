@@ -1,7 +1,5 @@
 """One run: a fleet of clients, a fault of one member, and the outcome."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter, defaultdict

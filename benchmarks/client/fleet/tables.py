@@ -1,7 +1,5 @@
 """Tables of the fleet simulation."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

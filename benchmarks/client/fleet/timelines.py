@@ -1,7 +1,5 @@
 """Timeline charts of the fleet simulation: one row per balancer, one column per fault."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The load of ``stream_check_interval=1``, in fleets whose clients hold an idle watch."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final

@@ -3,8 +3,6 @@
 Usage, in aetcd's environment: aetcd_idle_worker.py ENDPOINTS CLIENTS TTL
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from itertools import cycle

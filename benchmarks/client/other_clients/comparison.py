@@ -1,7 +1,5 @@
 """The plan that runs other projects' clients next to this one, under the same fault."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from dataclasses import replace

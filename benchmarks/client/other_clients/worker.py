@@ -7,8 +7,6 @@ Usage, in that client's environment:
 Each client is used as its documentation shows, with a timeout and, if it has one, its failover.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable

@@ -5,8 +5,6 @@ received messages per operation. It fails if a call fails or a result is wrong.
 docs/benchmarks/recipes.md describes the workloads.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict

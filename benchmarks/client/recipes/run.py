@@ -1,7 +1,5 @@
 """The rows of the benchmark, and the measurement of one row with etcd's metrics."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator, Sequence

@@ -10,8 +10,6 @@ line of JSON on stdin, and gets one in response:
 A wrong result or a failed call ends the process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

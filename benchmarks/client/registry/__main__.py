@@ -13,8 +13,6 @@ client serves 25 instances and 25 watchers, and leases have a 10 s TTL. An empty
 case of restoring an old backup. An empty watcher lists no instances at all.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import subprocess

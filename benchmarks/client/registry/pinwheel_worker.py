@@ -6,8 +6,6 @@ of any instances to start. Every 0.1 s, the worker prints the time and its numbe
 empty watchers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

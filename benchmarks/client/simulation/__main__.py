@@ -1,7 +1,5 @@
 """Measure the simulation's speed, its agreement with etcd, and its cost in production."""
 
-from __future__ import annotations
-
 import argparse
 
 from benchmarks.client.simulation import failover, overhead, speed

@@ -1,7 +1,5 @@
 """The agreement between simulated and live runs of the failover benchmark."""
 
-from __future__ import annotations
-
 import statistics
 from itertools import product
 from pathlib import Path

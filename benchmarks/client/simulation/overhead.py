@@ -7,8 +7,6 @@ The result is the difference in user-space instructions between 2,500 and 500 se
 to one bundled member.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

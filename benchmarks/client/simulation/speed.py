@@ -1,7 +1,5 @@
 """The CPU time that a simulation takes."""
 
-from __future__ import annotations
-
 import asyncio
 import statistics
 import time

@@ -14,8 +14,6 @@ if the threads share writes or wake one at a time. clientv3 has its default sett
 etcd-client-py wraps a Rust client.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from contextlib import ExitStack

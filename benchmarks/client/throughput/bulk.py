@@ -4,8 +4,6 @@ Each round puts, gets and deletes keys in one etcd member, with every contender 
 compares two measurements from the same round. The exit status is 1 if a target is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import time

@@ -1,7 +1,5 @@
 """The clients under test and their worker processes."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

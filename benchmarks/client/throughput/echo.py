@@ -3,8 +3,6 @@
 ``python -m benchmarks.client.throughput.echo`` prints its port and serves until its stdin closes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 

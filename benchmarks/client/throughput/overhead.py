@@ -5,8 +5,6 @@ This benchmark uses no network and is stable on a busy machine. Run it before an
 the request path: ``python -m benchmarks overhead``.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import time

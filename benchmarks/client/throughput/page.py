@@ -1,7 +1,5 @@
 """The throughput benchmark's parts of client.md and server.md in docs/benchmarks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from math import nan

@@ -6,8 +6,6 @@ other Python clients, aetcd has the highest get throughput with 128 callers, and
 one for threads.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager

@@ -4,8 +4,6 @@ Usage: ``reads_worker.py CLIENT HOST:PORT``. A turn runs one operation on the ma
 number of ``keys`` under ``prefix``. ``signals`` names the handlers to install meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

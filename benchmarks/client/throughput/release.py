@@ -7,8 +7,6 @@ One request is in flight unless the row says otherwise. tornado is hidden from b
 because tenacity would import it and asyncio, which slows the start of a blocking client.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The plan of a run, and the runner that takes its measurements."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """The servers under test: local processes with temporary data directories."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable, Iterator

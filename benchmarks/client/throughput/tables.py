@@ -1,7 +1,5 @@
 """Result tables of the throughput benchmark: one row per client, one column per workload."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from benchmarks.client.throughput.contenders import GO, Contender

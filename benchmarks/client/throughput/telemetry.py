@@ -4,8 +4,6 @@ One client per setting runs in this process. The clients alternate against one b
 each ratio compares two measurements from the same round.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import time

@@ -4,8 +4,6 @@ The threads form a ring in which each one wakes the next and sleeps. A blocking 
 concurrent callers cannot avoid this cost, because every response must wake the waiting thread.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterable

@@ -5,8 +5,6 @@ compared. Contenders therefore take turns in rounds. A ratio compares two turns 
 seconds apart, and the result is the median of these ratios.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from statistics import median

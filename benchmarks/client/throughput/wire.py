@@ -9,8 +9,6 @@ Run it as ``python -m benchmarks.client.throughput.wire HOST:PORT``. It uses the
 :mod:`benchmarks.client.throughput.worker`.
 """
 
-from __future__ import annotations
-
 import selectors
 import socket
 import struct

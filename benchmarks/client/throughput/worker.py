@@ -9,8 +9,6 @@ stdin and stdout carry one JSON object per line. A turn is ``{"operation": "put"
 the library versions. The worker exits when stdin closes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

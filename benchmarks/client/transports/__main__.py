@@ -14,8 +14,6 @@ response was lost or late. No transport can tell whether such a put was applied,
 differences are random. Both retry a put that was never sent or that a stopping member rejected.
 """
 
-from __future__ import annotations
-
 import argparse
 
 from benchmarks.client.transports import processes, scripts, writes

@@ -3,8 +3,6 @@
 Usage: ``fresh.py MEASURE TRANSPORT ENDPOINT...``. It prints one JSON object.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """Memory use of each transport in new processes."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The run time of a script that imports a client, connects and gets one key."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """Puts with an unknown outcome under each fault, over both transports."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import replace

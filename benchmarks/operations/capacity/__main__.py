@@ -3,8 +3,6 @@
 Takes about two minutes. Requires strace, which delays each fsync.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Members with delayed fsync calls, which simulate a slower disk."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import sys

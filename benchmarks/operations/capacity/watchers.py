@@ -1,7 +1,5 @@
 """Watchers that discard their events, so they cost the load generator almost no CPU time."""
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading

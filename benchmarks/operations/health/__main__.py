@@ -5,8 +5,6 @@ minutes, and --for-rules about five. Check the alert rules against the test data
 "promtool test rules tests/data/recorded-faults/*.yml".
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from collections.abc import Sequence

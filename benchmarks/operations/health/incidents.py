@@ -1,7 +1,5 @@
 """The incidents during which metrics are recorded: member faults and harmful workloads."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A steady write load whose rate and value size can change while it runs."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The chart of the key metrics, with one row per metric and one column per fault."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

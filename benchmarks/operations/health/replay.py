@@ -1,7 +1,5 @@
 """Export of recordings as unit tests of the alert rules, for ``promtool test rules``."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """One recording of a cluster under load: before, during and after an incident."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 from pathlib import Path

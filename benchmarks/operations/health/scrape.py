@@ -1,7 +1,5 @@
 """A scraper that reads every member's ``/metrics`` at a fixed interval, like Prometheus."""
 
-from __future__ import annotations
-
 import re
 import threading
 import time

@@ -3,8 +3,6 @@
 Takes about five minutes.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Write outage after the leader is killed, by heartbeat interval and election timeout."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The size of the store under steady updates, with and without auto-compaction."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack

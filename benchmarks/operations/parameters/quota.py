@@ -1,7 +1,5 @@
 """Database size and write errors at the storage quota, and during recovery from it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The two servers that the benchmarks alternate between."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final

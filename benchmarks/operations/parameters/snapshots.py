@@ -1,7 +1,5 @@
 """Memory use and restart cost of a member, by ``--snapshot-count``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import product

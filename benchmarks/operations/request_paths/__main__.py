@@ -1,7 +1,5 @@
 """Trace puts and gets through a cluster, and time the replacement of a member."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 from collections.abc import Iterator, Mapping, Sequence

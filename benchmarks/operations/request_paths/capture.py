@@ -4,8 +4,6 @@ The members need no instrumentation and are not slowed down, so any server can b
 kernel filter passes only packets to and from the members' ports, and an end marker.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Sequence diagrams of typical requests on a shared time axis, with one lane per member."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from pathlib import Path as File

@@ -1,7 +1,5 @@
 """Timing of each step in replacing a dead member through a learner."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 from itertools import pairwise

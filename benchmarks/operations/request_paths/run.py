@@ -1,7 +1,5 @@
 """The runner that sends requests along each path and computes their typical timeline."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

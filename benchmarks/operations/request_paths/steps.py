@@ -1,7 +1,5 @@
 """The expected messages of each request path, and their matching against captured packets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -3,8 +3,6 @@
 Takes about five minutes. Requires kazoo and Debian's zookeeper package.
 """
 
-from __future__ import annotations
-
 import argparse
 import logging
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Reads, writes, locks, watches and queues on a single server."""
 
-from __future__ import annotations
-
 import statistics
 import threading
 import time

@@ -1,7 +1,5 @@
 """Write outage and failed writes when the leader of three servers is killed or frozen."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

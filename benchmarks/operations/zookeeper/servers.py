@@ -1,7 +1,5 @@
 """Local etcd and ZooKeeper servers, on loopback ports with temporary data directories."""
 
-from __future__ import annotations
-
 import signal
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """The benchmarked operations, for etcd with this client and for ZooKeeper with kazoo."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager

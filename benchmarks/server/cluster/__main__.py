@@ -16,8 +16,6 @@ The load generator reads single keys and sends identical headers. A range read c
 a request whose headers change on every call, such as a Go client's request with a deadline.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Watch fan-out latency: the time for one event to reach many watchers on one stream."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from statistics import median

@@ -1,7 +1,5 @@
 """The cluster benchmark's part of docs/benchmarks/server.md: summary, chart and tables."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The benchmark plan, and the runner that alternates between the two clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Measurements, their medians, and their ratios within a round."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from statistics import median

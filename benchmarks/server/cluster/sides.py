@@ -1,7 +1,5 @@
 """The two clusters of a run: three members each, all processes on this machine."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Result tables of the cluster benchmark: throughput, latency, CPU time, memory and fan-out."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final
 

@@ -13,8 +13,6 @@ They run without --strict-reconfig-check, which both servers enable by default. 
 voter if too few members are connected to form the larger quorum.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from collections.abc import Sequence

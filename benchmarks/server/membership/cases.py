@@ -1,7 +1,5 @@
 """The failure scenarios from etcd's learner design document, as reproducible steps."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A cluster under a steady write load, for adding members and injecting partitions."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

@@ -1,7 +1,5 @@
 """Timeline chart of each scenario: its steps, failed writes and time without a leader."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The ``cluster`` command and its shell, which reads from a terminal or a pipe."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import time

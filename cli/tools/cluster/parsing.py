@@ -1,7 +1,5 @@
 """Parsing, validation and completion of the playground's commands (sans-I/O)."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from difflib import get_close_matches

@@ -1,7 +1,5 @@
 """Execution of the playground's commands on a ``LocalCluster``."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The playground's member table and its summary line (sans-I/O)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final

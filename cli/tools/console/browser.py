@@ -1,7 +1,5 @@
 """A browser launcher that keeps the console's token off the command line."""
 
-from __future__ import annotations
-
 import os
 import threading
 import webbrowser

@@ -1,7 +1,5 @@
 """The flags and the startup of ``pinwheel console``."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from contextlib import AbstractAsyncContextManager, nullcontext

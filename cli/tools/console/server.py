@@ -1,7 +1,5 @@
 """The console's HTTP server and its listening socket."""
 
-from __future__ import annotations
-
 import errno
 import logging
 import socket

@@ -1,7 +1,5 @@
 """The ``failover`` command: its flags, its progress line and its report."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sys

@@ -1,7 +1,5 @@
 """The results of a failover run as the benchmark's chart and JSON. Needs the ``bench`` extra."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """A timeline of the clients' reactions to failures, built from their log events (sans-I/O)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The load of a failover run: one client per balancer, its requests and its log events."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

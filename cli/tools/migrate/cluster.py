@@ -1,7 +1,5 @@
 """Access to a cluster whose members, and therefore endpoints, change during a migration."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress

@@ -1,7 +1,5 @@
 """The ``migrate`` command line, and the loop that announces and executes each step."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterator, Sequence

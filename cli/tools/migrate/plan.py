@@ -1,7 +1,5 @@
 """The text of a migration plan: its steps, their irreversible effects and the flags to match."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The confirmation that precedes a removal."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 

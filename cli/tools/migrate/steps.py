@@ -3,8 +3,6 @@
 The next step depends only on the member list and the leader, so a migration can resume at any time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """The shared arguments of the ``settings`` commands, and the releases that they name."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The ``settings`` commands for canary releases, which the command names call trials."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """``--model`` and ``--dry-run``, for the ``settings`` commands that give instances new values."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import wraps

@@ -1,7 +1,5 @@
 """Reading and saving of settings files, and the flags that control it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import wraps
 from pathlib import Path

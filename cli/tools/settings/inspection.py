@@ -1,7 +1,5 @@
 """The ``settings`` commands that only read from etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict, replace

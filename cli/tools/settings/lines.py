@@ -3,8 +3,6 @@
 Values are shown as JSON, so that the string "1.10" is distinct from a number.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

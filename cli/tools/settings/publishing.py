@@ -1,7 +1,5 @@
 """The ``settings`` commands that activate a new release for all instances."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

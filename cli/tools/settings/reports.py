@@ -1,7 +1,5 @@
 """The output of the ``settings`` commands that change or compare releases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The I/O of a bulk operation in the asyncio client: a task for each batch in flight."""
 
-from __future__ import annotations
-
 import asyncio
 
 from ...errors import ClientClosed

@@ -1,7 +1,5 @@
 """Classification of task cancellation: a request to stop, or a failure of the work itself."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from itertools import pairwise

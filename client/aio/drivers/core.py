@@ -1,7 +1,5 @@
 """The core of the asyncio client: it runs operations and background work in tasks."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The asyncio driver of a shared stream. A task reads each open stream."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from contextvars import Context

@@ -1,7 +1,5 @@
 """The runtime of the asyncio client, which executes the steps of flows on an event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Iterable

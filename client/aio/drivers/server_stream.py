@@ -1,7 +1,5 @@
 """The driver of a stream with a single request, such as a snapshot."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable
 

@@ -1,7 +1,5 @@
 """A gRPC channel with service discovery. The blocking twin is sync/drivers/service_channel.py."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable, Sequence
 from contextlib import suppress

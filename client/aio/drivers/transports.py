@@ -1,7 +1,5 @@
 """The transports of the asyncio client: grpc.aio and the built-in HTTP/2 transport."""
 
-from __future__ import annotations
-
 import asyncio
 import weakref
 from collections.abc import Callable, Coroutine

@@ -7,8 +7,6 @@ so this package converts between the two types. ``.importlinter`` rejects other 
 An operation receives the whole caller, so it belongs in ``client/operations`` and not in a recipe.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextvars import Context
 from typing import Concatenate, Protocol, Self, cast

@@ -1,7 +1,5 @@
 """The leases of recipes, and the checks of the claims on them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import cast
 

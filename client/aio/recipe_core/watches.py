@@ -1,7 +1,5 @@
 """The watches of recipes. Most continue after a read; see :func:`.streams.watch.watch_after`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import cast

@@ -1,7 +1,5 @@
 """Distributed barriers and double barriers."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from types import TracebackType
 from typing import Self

@@ -1,7 +1,5 @@
 """The waits of barriers. recipes/barrier_rounds.py has the rules of a double barrier."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress

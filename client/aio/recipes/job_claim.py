@@ -1,7 +1,5 @@
 """Claiming and releasing a job. recipes/job_bid.py and job_keys.py build the transactions."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Lookup of the unfinished job that has a dedup key. The key layout is in recipes/job_keys.py."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from ...errors import Compacted

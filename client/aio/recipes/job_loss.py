@@ -1,7 +1,5 @@
 """The signal that tells a worker that it has lost its job."""
 
-from __future__ import annotations
-
 from ...errors import _JobLost
 from ...results import KeyValue
 from ...streams.renewal import LossReason

@@ -1,7 +1,5 @@
 """A distributed job queue with priorities, delays, retries and a dead-letter queue."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from types import TracebackType
 from typing import Any, Self

@@ -1,7 +1,5 @@
 """Finding a job to claim. recipes/job_contention.py explains how workers avoid each other."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

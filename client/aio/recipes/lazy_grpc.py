@@ -1,7 +1,5 @@
 """The names that ``grpc_channel()`` imports on first use, because grpcio is slow to import."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ....base.lazy import lazy_attributes

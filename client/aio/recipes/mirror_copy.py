@@ -1,7 +1,5 @@
 """The destination side of a mirror: the replicated keys and the progress key."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

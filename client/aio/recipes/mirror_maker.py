@@ -1,7 +1,5 @@
 """Continuous replication of a prefix to another cluster."""
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 from datetime import UTC, datetime

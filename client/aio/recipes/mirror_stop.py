@@ -1,7 +1,5 @@
 """The end of a mirror into this cluster. It needs no stream, unlike mirror_maker.py."""
 
-from __future__ import annotations
-
 from ...arguments import Duration
 from ...keys import KeyLike, to_bytes
 from ...recipes.mirroring.progress import MirrorProgress, progress_key

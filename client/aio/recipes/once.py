@@ -1,7 +1,5 @@
 """Tasks that run once per period across several machines."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Awaitable, Callable
 from functools import partial

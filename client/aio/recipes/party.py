@@ -1,7 +1,5 @@
 """Group membership."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Self
 
 from ...arguments import Ttl

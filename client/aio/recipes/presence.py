@@ -1,7 +1,5 @@
 """Ephemeral keys that are recreated whenever they are lost."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from functools import partial

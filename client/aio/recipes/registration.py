@@ -1,7 +1,5 @@
 """Service registration."""
 
-from __future__ import annotations
-
 import math
 import warnings
 from collections.abc import Callable, Iterable, Mapping

@@ -1,7 +1,5 @@
 """Reads of the releases of dynamic configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Publishing releases of an application's dynamic configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Service discovery: a watch cache of a service's instances."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Container, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """Software transactional memory (STM), atomic updates and counters."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Final, cast

@@ -1,7 +1,5 @@
 """The background loop that runs a recipe's watch and restarts it after errors."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable
 from typing import Final, Protocol

@@ -1,7 +1,5 @@
 """The client's own requests, which bypass the balancer and the interceptors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final

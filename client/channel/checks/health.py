@@ -1,7 +1,5 @@
 """The checks that a balancer asks for: probes, quorum checks and leader lookups."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import Any, Final, TypeAlias

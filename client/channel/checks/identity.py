@@ -1,7 +1,5 @@
 """The checks that find out which cluster a connection leads to."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ Each rejection counts toward etcd's alert on failed requests. A learner rejects 
 Status, so a known learner gets only Status, which also reveals its promotion.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from ....protos import errors as table

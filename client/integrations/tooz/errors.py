@@ -1,7 +1,5 @@
 """Translation of client errors to tooz errors."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Storage of tooz groups and their members."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tooz.coordination import (

@@ -1,7 +1,5 @@
 """The tooz lock, built on the client's lock."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import ExitStack, suppress

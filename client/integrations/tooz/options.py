@@ -1,7 +1,5 @@
 """Parsing of the driver's URL. Option names follow tooz's etcd3gw driver."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The state of a started coordinator: its client, lease, memberships and leaderships."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextlib import suppress

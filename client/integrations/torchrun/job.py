@@ -1,7 +1,5 @@
 """The shared state of one torchrun job in etcd. This module does not depend on torch."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The lease shared by all keys of a job."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from hashlib import sha256

@@ -1,7 +1,5 @@
 """Parsing of ``--rdzv-endpoint`` and ``--rdzv-conf``. Option names follow torch's ``etcd-v2``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final

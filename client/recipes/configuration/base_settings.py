@@ -10,8 +10,6 @@ A release does not record its file format, so its shape decides how it is read:
   remaining names are still matched like variables, because only one layer may be a ``.env`` file.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

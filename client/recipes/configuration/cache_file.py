@@ -1,7 +1,5 @@
 """The cache file of an application's releases, used at startup while etcd is down."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final

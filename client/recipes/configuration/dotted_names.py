@@ -1,7 +1,5 @@
 """Spring-style names such as ``db.hosts[0].port``, and their conversion to nested settings."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress

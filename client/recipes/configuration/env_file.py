@@ -3,8 +3,6 @@
 Reading follows python-dotenv. Written files have the same meaning there and in a POSIX shell.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

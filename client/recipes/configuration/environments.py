@@ -1,7 +1,5 @@
 """Detection of an environment without a release, whose name is probably misspelled."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The newest valid releases, and the commands that return all instances to valid settings."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import takewhile

@@ -1,7 +1,5 @@
 """Recovery of a nested field's spelling from its lowercased name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from types import UnionType
 from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints

@@ -1,7 +1,5 @@
 """The supported file formats. Each imports its library on first use, because most are optional."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The options that decide how an ambiguous settings file is read."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Literal, TypeAlias

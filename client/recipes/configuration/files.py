@@ -1,7 +1,5 @@
 """Loading and saving of settings as TOML, YAML, JSON, ``.env`` and ``.properties`` files."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Generator, Mapping, Sequence
 from contextlib import contextmanager

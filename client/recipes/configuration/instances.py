@@ -7,8 +7,6 @@ corrects that JSON by walking it together with the instance.
 Error messages never include values, because they may be secrets.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Mapping, Set
 from typing import Any, Literal, NoReturn, get_args, get_origin

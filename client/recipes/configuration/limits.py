@@ -1,7 +1,5 @@
 """Limits on the size of settings. ``nesting.MAX_DEPTH`` limits their depth."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from itertools import repeat

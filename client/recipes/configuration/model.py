@@ -3,8 +3,6 @@
 Error messages never include values, because they may be secrets.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Iterable, Mapping

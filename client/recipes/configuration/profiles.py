@@ -7,8 +7,6 @@ Spring's rules are those of https://docs.spring.io/spring-boot/reference/feature
 - ``spring.profiles.active`` selects nothing here, because it usually names the developer's profile.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass

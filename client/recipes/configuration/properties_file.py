@@ -1,7 +1,5 @@
 """Reading and writing of settings as Java ``.properties`` files."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

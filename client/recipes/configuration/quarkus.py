@@ -3,8 +3,6 @@
 The rules are those of https://smallrye.io/smallrye-config/Main/config/profiles/.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ therefore see each change atomically, and past releases are preserved::
     settings/billing/prod/releases/0000000012   {"values": {...}, "author": ..., "time": ...}
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Container, Iterable, Mapping, Sequence

@@ -18,8 +18,6 @@ The following are not detected:
   ``MIN_REBUILT_LENGTH`` that passed through a validator or a constraint.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections import OrderedDict, deque
 from collections.abc import Iterator, Mapping, Set

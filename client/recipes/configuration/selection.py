@@ -1,7 +1,5 @@
 """The choice of settings to copy from one environment to another."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Merging, diffing and read-only access for nested settings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, NoReturn

@@ -1,7 +1,5 @@
 """Validation and detection of the address that an instance advertises."""
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Callable, Iterable

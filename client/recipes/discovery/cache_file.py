@@ -1,7 +1,5 @@
 """The cache file of a service's instances, used at startup while etcd is down."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Sans-I/O tracking of all service registrations under a prefix."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

@@ -11,8 +11,6 @@ stopped, and the blocking grpcio would run a thread for each channel that has su
 first of them, all calls use combined channels, so that no instance has two connections.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import socket

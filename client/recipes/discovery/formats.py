@@ -1,7 +1,5 @@
 """Derivation of the service name from a key, for each supported layout (sans-I/O)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Service instances, and validation of service discovery arguments."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final

@@ -10,8 +10,6 @@ Before the keys are deleted, they are marked as leaving if the format has room f
 readers ignore. The mark lets watchers distinguish a graceful deregistration from a crash.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Mapping

@@ -16,8 +16,6 @@ so instances that etcd does not have are then dropped immediately, as after a no
 has no instances at all, it may have lost them, so they count as missing instead.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import replace

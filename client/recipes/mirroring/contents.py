@@ -1,7 +1,5 @@
 """The contents of a watch cache: the decoded keys of a prefix at one revision."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Protocol

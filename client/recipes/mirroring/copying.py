@@ -1,7 +1,5 @@
 """Computation of the writes that replicate one cluster's keys to another (sans-I/O)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Decoders that convert stored bytes to application types."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import is_dataclass
 from typing import Any, TypeAlias, TypeVar, cast, get_origin

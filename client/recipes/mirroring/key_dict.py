@@ -1,7 +1,5 @@
 """A dict of etcd keys that accepts a key as text or as bytes."""
 
-from __future__ import annotations
-
 from collections.abc import ItemsView, Iterator, KeysView
 from typing import Any, TypeAlias
 

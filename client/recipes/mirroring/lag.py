@@ -1,7 +1,5 @@
 """Replication lag of a mirror (sans-I/O)."""
 
-from __future__ import annotations
-
 import math
 from datetime import datetime
 from typing import NamedTuple

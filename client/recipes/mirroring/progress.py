@@ -5,8 +5,6 @@ has changed it. A restarted mirror therefore resumes exactly where it stopped. T
 write concurrently, because the later one takes over. Deleting the key stops the mirror.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The division of a cached range into slices, for reads that ignore their limit."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Safety checks that keep a starting mirror from overwriting data (sans-I/O)."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ...results import KeyValue

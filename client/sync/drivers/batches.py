@@ -1,7 +1,5 @@
 """The I/O of a bulk operation in the blocking client: a thread for each batch in flight."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from queue import Empty, SimpleQueue

@@ -1,7 +1,5 @@
 """The blocking counterpart of aio/drivers/cancellation.py."""
 
-from __future__ import annotations
-
 
 class Cancellation:
     """Observer of the cancellation of one ``with`` block."""

@@ -1,7 +1,5 @@
 """The core of the blocking client: it runs operations and background work on threads."""
 
-from __future__ import annotations
-
 import queue
 from _thread import get_ident
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ A thread reads each open stream, and one more serves the timers of all streams o
 threads end when no watch or lease has used the stream for a while.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress

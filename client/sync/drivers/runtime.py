@@ -1,7 +1,5 @@
 """The runtime of the blocking client, which executes the steps of flows on the calling thread."""
 
-from __future__ import annotations
-
 import math
 import sys
 import threading

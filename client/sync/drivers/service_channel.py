@@ -1,7 +1,5 @@
 """A gRPC channel with service discovery. The asyncio twin is aio/drivers/service_channel.py."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress

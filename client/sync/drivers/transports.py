@@ -1,7 +1,5 @@
 """The transports of the blocking client: grpcio and the built-in HTTP/2 transport."""
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

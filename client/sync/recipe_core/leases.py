@@ -1,8 +1,6 @@
 # Generated from client/aio/recipe_core/leases.py by client/regenerate.py: edit that file.
 """The leases of recipes, and the checks of the claims on them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import cast
 

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipe_core/watches.py by client/regenerate.py: edit that file.
 """The watches of recipes. Most continue after a read; see :func:`.streams.watch.watch_after`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import cast

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/barrier.py by client/regenerate.py: edit that file.
 """Distributed barriers and double barriers."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from types import TracebackType
 from typing import Self

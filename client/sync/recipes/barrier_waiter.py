@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/barrier_waiter.py by client/regenerate.py: edit that file.
 """The waits of barriers. recipes/barrier_rounds.py has the rules of a double barrier."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from contextlib import suppress

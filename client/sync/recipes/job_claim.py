@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/job_claim.py by client/regenerate.py: edit that file.
 """Claiming and releasing a job. recipes/job_bid.py and job_keys.py build the transactions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace

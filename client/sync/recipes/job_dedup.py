@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/job_dedup.py by client/regenerate.py: edit that file.
 """Lookup of the unfinished job that has a dedup key. The key layout is in recipes/job_keys.py."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from ...errors import Compacted

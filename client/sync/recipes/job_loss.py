@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/job_loss.py by client/regenerate.py: edit that file.
 """The signal that tells a worker that it has lost its job."""
 
-from __future__ import annotations
-
 from ...errors import _JobLost
 from ...results import KeyValue
 from ...streams.renewal import LossReason

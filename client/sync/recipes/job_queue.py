@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/job_queue.py by client/regenerate.py: edit that file.
 """A distributed job queue with priorities, delays, retries and a dead-letter queue."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from types import TracebackType
 from typing import Any, Self

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/job_search.py by client/regenerate.py: edit that file.
 """Finding a job to claim. recipes/job_contention.py explains how workers avoid each other."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/lazy_grpc.py by client/regenerate.py: edit that file.
 """The names that ``grpc_channel()`` imports on first use, because grpcio is slow to import."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ....base.lazy import lazy_attributes

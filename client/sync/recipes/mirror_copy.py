@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/mirror_copy.py by client/regenerate.py: edit that file.
 """The destination side of a mirror: the replicated keys and the progress key."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/mirror_maker.py by client/regenerate.py: edit that file.
 """Continuous replication of a prefix to another cluster."""
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 from datetime import UTC, datetime

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/once.py by client/regenerate.py: edit that file.
 """Tasks that run once per period across several machines."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from functools import partial

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/party.py by client/regenerate.py: edit that file.
 """Group membership."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Self
 
 from ...arguments import Ttl

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/presence.py by client/regenerate.py: edit that file.
 """Ephemeral keys that are recreated whenever they are lost."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from functools import partial

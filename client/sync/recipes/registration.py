@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/registration.py by client/regenerate.py: edit that file.
 """Service registration."""
 
-from __future__ import annotations
-
 import math
 import warnings
 from collections.abc import Callable, Iterable, Mapping

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/release_reader.py by client/regenerate.py: edit that file.
 """Reads of the releases of dynamic configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, Final

@@ -10,8 +10,6 @@ undoing the changes to all layers, newest first. A layer's past comes from these
    that it may be one.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/releases.py by client/regenerate.py: edit that file.
 """Publishing releases of an application's dynamic configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 

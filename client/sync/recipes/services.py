@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/services.py by client/regenerate.py: edit that file.
 """Service discovery: a watch cache of a service's instances."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import accumulate

@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/transaction.py by client/regenerate.py: edit that file.
 """Software transactional memory (STM), atomic updates and counters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final, cast

@@ -11,8 +11,6 @@ Rule 3: values and commits are shared only by calls that etcd and the applicatio
 Rule 4: a merged commit belongs to none of its calls, so it continues until the last has left.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections.abc import Callable, Hashable
 from contextlib import suppress

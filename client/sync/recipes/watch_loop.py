@@ -1,8 +1,6 @@
 # Generated from client/aio/recipes/watch_loop.py by client/regenerate.py: edit that file.
 """The background loop that runs a recipe's watch and restarts it after errors."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Final, Protocol

@@ -1,7 +1,5 @@
 """The grpcio transport of the asyncio client, built on grpc.aio."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref

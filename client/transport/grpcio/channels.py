@@ -6,8 +6,6 @@ every 30 seconds. So a grpcio channel whose connection failed or was lost is rep
 that :class:`.Channel` decides.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The check that grpcio is set up for gevent when gevent has patched threading."""
 
-from __future__ import annotations
-
 import sys
 import warnings
 from typing import Any

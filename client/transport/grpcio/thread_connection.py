@@ -5,8 +5,6 @@ new thread each time. A caller that may have to stop waiting therefore lets a wo
 blocking call. That call cannot be canceled, and ends at its deadline or with the connection.
 """
 
-from __future__ import annotations
-
 import math
 import warnings
 from collections.abc import Callable, Iterator

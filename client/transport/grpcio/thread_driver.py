@@ -1,7 +1,5 @@
 """The grpcio transport of the blocking client, including its fork handling."""
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

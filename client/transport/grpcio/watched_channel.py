@@ -1,7 +1,5 @@
 """Connectivity watching for a grpcio channel, with a way to wait for the watcher threads."""
 
-from __future__ import annotations
-
 import threading
 import weakref
 from collections.abc import Callable

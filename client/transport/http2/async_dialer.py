@@ -1,7 +1,5 @@
 """The asyncio dialer. The first address that completes all handshakes wins (gRFC A61)."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from functools import partial

@@ -1,7 +1,5 @@
 """The built-in HTTP/2 transport of the asyncio client."""
 
-from __future__ import annotations
-
 import asyncio
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine

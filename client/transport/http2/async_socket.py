@@ -1,7 +1,5 @@
 """The asyncio protocol that performs the I/O of one HTTP/2 connection."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import socket

@@ -1,7 +1,5 @@
 """A unary call that its task awaits directly."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Generator

@@ -3,8 +3,6 @@
 Once a status has arrived it is final, regardless of what the server sends afterward.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The mapping of HTTP/2 errors to gRPC statuses (gRPC's PROTOCOL-HTTP2, "Errors")."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Keepalive pings and the detection of dead connections."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """The timer that hands an asyncio client's late calls back to their flows."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from contextvars import Context

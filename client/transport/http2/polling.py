@@ -1,7 +1,5 @@
 """Socket polling, with a fallback for eventlet, which removes ``select.poll``."""
 
-from __future__ import annotations
-
 import os
 import select
 import socket

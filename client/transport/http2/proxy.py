@@ -1,7 +1,5 @@
 """Tunneling through an HTTP proxy with CONNECT (RFC 9110, 9.3.6)."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Classification of the errors that occur while connecting."""
 
-from __future__ import annotations
-
 import errno
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Request header blocks, cached because most requests of an RPC share the same headers."""
 
-from __future__ import annotations
-
 import math
 import re
 from binascii import b2a_base64

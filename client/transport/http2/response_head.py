@@ -1,7 +1,5 @@
 """Parsing of response headers and trailers."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple

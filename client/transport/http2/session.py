@@ -1,7 +1,5 @@
 """The sans-I/O state of one connection to a member, from handshake to shutdown."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from enum import Enum, auto
 from math import inf

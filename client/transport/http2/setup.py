@@ -1,7 +1,5 @@
 """Connection settings for an endpoint: address, server name and certificates."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Final, NamedTuple

@@ -14,8 +14,6 @@ Invariants:
 3. A connection loss is reported before the calls fail, so that retries pick another connection.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 import sys

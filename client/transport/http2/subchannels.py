@@ -1,7 +1,5 @@
 """Subchannel setup and state reporting, shared by the blocking and asyncio HTTP/2 transports."""
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable
 from functools import partial

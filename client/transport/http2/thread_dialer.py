@@ -3,8 +3,6 @@
 A single thread tries all addresses, using non-blocking sockets.
 """
 
-from __future__ import annotations
-
 import os
 import selectors
 import socket

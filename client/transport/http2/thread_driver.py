@@ -1,7 +1,5 @@
 """The built-in HTTP/2 transport of the blocking client."""
 
-from __future__ import annotations
-
 import math
 import weakref
 from collections.abc import Callable

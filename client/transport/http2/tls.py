@@ -4,8 +4,6 @@ Python's SSLSocket must not be read and written concurrently, and asyncio's TLS 
 a truncated connection from a cleanly closed one.
 """
 
-from __future__ import annotations
-
 import ssl
 from typing import Final
 

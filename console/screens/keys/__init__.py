@@ -1,7 +1,5 @@
 """The Keys screen: browse, edit and restore keys at any revision."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from starlette.responses import Response

@@ -1,7 +1,5 @@
 """The actions of the Keys screen: each one checks a plan against the safeguards and applies it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Both take the ``name`` of a key or prefix and its destination ``to``, which must
 shares the lease of its source.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 from dataclasses import replace
 

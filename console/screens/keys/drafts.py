@@ -1,7 +1,5 @@
 """Previews for a key or value that the user is still typing."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Plans for saving a value, changing a TTL and deleting keys."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 
 from ....client.errors import InvalidArgument

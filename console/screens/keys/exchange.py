@@ -13,8 +13,6 @@ Leased keys have their own list, which earlier releases ignore instead of import
 permanent. If the user leaves them out, the file has their number in ``leased_omitted``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """The view of a prefix: its keys, and the deleted keys that can be restored."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import islice

@@ -1,7 +1,5 @@
 """The view of one key: its value, its history and the available actions."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

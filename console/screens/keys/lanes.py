@@ -1,7 +1,5 @@
 """The versions of keys on the timeline."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

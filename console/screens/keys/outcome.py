@@ -1,7 +1,5 @@
 """The result of an action on keys, and its undo action."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias

@@ -4,8 +4,6 @@ A namespace can put any prefix in front of a recipe's keys, so the patterns matc
 Where a name alone is ambiguous, the lease or the value has to match too.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias

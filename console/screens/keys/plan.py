@@ -4,8 +4,6 @@ Every action has a planner, which only reads. The confirmation dialog and the ac
 start from its plan, so the same safeguards apply to every way of writing a key.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias

@@ -1,7 +1,5 @@
 """Plans for restoring keys from etcd's history."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The summary of a plan that the user sees before confirming an action."""
 
-from __future__ import annotations
-
 from contextlib import aclosing
 from dataclasses import dataclass, field
 from typing import Final

@@ -7,8 +7,6 @@ A change is safe, or it has one of three risks:
 * ``expired``: The key had a lease that no longer exists. The user chooses what replaces it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from math import inf

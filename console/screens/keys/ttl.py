@@ -1,7 +1,5 @@
 """The leases behind the TTLs of keys."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from secrets import randbits

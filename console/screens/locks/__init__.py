@@ -1,7 +1,5 @@
 """The Locks screen: holders, waiters and blockers of locks and elections, and other leases."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Display and deletion of the keys that block locks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

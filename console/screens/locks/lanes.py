@@ -1,7 +1,5 @@
 """The timeline of the Locks screen: who held each lock, and when it was blocked."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final

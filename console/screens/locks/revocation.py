@@ -1,7 +1,5 @@
 """Lease revocation, which releases the locks that depend on the lease."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from hashlib import sha256
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The Overview screen: cluster health, members, maintenance and failure simulation."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from typing import Any, Final

@@ -3,8 +3,6 @@
 The console does not remove members, because that cannot be undone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 

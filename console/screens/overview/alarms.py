@@ -1,7 +1,5 @@
 """Active alarms, and the members that raised them. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from typing import Final

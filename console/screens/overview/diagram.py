@@ -1,7 +1,5 @@
 """The cluster diagram: the leader, replication lag and stopped members. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

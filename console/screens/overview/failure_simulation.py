@@ -1,7 +1,5 @@
 """Failure simulation: quorum, the next leader and write latency if members stop. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The doctor's findings, updated with the members' latest status. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final

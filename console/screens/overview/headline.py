@@ -1,7 +1,5 @@
 """The health headline: the cluster's state, its most serious cause and the impact. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain

@@ -1,7 +1,5 @@
 """Timeline lanes that show each member's role over time."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain, pairwise
 from typing import Final

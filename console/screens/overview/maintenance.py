@@ -4,8 +4,6 @@ Each action polls the members again and checks the plan, so the order does not d
 A step runs in a background task, which outlives the request and the page that started it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence

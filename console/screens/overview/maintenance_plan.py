@@ -3,8 +3,6 @@
 The page renders the plan and the actions check it again, so both follow the same rules.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

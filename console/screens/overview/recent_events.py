@@ -1,7 +1,5 @@
 """Recent events: releases, expired instances, deleted prefixes and leader changes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from heapq import nlargest

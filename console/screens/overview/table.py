@@ -1,7 +1,5 @@
 """The member table, and the color in which each member is shown. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Literal, TypeAlias

@@ -1,7 +1,5 @@
 """The Services screen: registered instances, and those that deregistered or expired."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final

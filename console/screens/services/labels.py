@@ -1,7 +1,5 @@
 """Instance labels as table columns and filters. No I/O."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The timeline of a service, with one lane per instance."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Table rows for the current and former instances of a service. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

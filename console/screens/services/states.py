@@ -1,7 +1,5 @@
 """The state of each instance at a revision: registered, stale or removed. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence

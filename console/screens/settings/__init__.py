@@ -1,7 +1,5 @@
 """The Settings screen: releases, the instances that run them, and publishing."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Publishing, rollback and canary actions. None replaces a release that the user has not seen."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, TypeAlias

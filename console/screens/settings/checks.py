@@ -1,7 +1,5 @@
 """Warnings and validation errors for a change of settings. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice

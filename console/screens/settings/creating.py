@@ -1,7 +1,5 @@
 """New applications and environments. Each comes into existence with its first release."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final

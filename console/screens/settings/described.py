@@ -6,8 +6,6 @@
     free_from: float = Field(title="Free delivery from", json_schema_extra={"unit": "€"})
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias

@@ -1,7 +1,5 @@
 """Comparison of two environments of an application, and copying from one to the other."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

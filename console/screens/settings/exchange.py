@@ -1,7 +1,5 @@
 """Import and export of an environment's settings as a file."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Support for the dialogs that preview their result while the user fills them in."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable, Mapping

@@ -1,7 +1,5 @@
 """The filterable list of the instances that run a release. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Summaries of the releases that instances run. No I/O."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

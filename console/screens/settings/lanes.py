@@ -1,7 +1,5 @@
 """The timeline of the releases that each instance ran. No I/O."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import groupby

@@ -1,7 +1,5 @@
 """Routes that create applications and environments, and import, export, compare and copy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

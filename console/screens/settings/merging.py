@@ -1,7 +1,5 @@
 """The layers that an application's settings are merged from. Unreadable layers are skipped."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """The etcd permissions that publishing needs. etcd's own error does not name the missing one."""
 
-from __future__ import annotations
-
 from ....client.recipes.configuration.release import Layer, layers
 from ...key_range import KeyRange
 from ...sentences import Sentence, say

@@ -1,7 +1,5 @@
 """The live preview of a draft: its changes, warnings and validation errors."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

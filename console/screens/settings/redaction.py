@@ -1,7 +1,5 @@
 """Detection of secret settings, and their removal from messages. No I/O."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping

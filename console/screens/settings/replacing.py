@@ -1,7 +1,5 @@
 """The preview and publication of a release that replaces all settings of an environment."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

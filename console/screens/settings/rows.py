@@ -1,7 +1,5 @@
 """Settings as the rows that the page shows, compares and edits."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

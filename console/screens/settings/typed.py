@@ -4,8 +4,6 @@ The page receives and sends each value as text with a kind, because JavaScript w
 and round large integers.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Settings that a user uploads or types, parsed by the same rules as in the CLI. No I/O."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

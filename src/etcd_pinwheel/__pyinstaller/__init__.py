@@ -1,7 +1,5 @@
 """Tells PyInstaller what a program with this package needs. It finds the hooks by itself."""
 
-from __future__ import annotations
-
 
 def hook_dirs() -> list[str]:
     """Return where the hooks are: the entry point ``hook-dirs`` of the group ``pyinstaller40``."""

@@ -9,8 +9,6 @@
         etcd.put("k", "v")
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..base.lazy import lazy_attributes

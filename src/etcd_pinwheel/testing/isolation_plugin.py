@@ -3,8 +3,6 @@
 Isolation lasts until the process exits, because ``atexit`` handlers may use or create clients.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import warnings

@@ -1,7 +1,5 @@
 """The benchmark of one member: every kind of call and disk, in a small run."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.operations.capacity import __main__ as capacity

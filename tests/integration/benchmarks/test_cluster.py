@@ -1,7 +1,5 @@
 """The cluster benchmark: which samples its tables show, and one small run."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 from unittest.mock import MagicMock

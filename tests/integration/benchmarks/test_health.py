@@ -1,7 +1,5 @@
 """The benchmark of the metrics: what it reads, draws, and writes for the alert rules."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

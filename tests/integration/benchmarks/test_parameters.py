@@ -1,7 +1,5 @@
 """The benchmark of etcd's parameters: tables, picture, a small run."""
 
-from __future__ import annotations
-
 import threading
 from itertools import product
 from pathlib import Path

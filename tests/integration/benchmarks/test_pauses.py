@@ -1,7 +1,5 @@
 """The benchmark of pauses: gaps between answers, and the table."""
 
-from __future__ import annotations
-
 from benchmarks.server.pauses import BUNDLED, ETCD, LABELS, OPERATIONS, Pause, longest_gap, table
 
 

@@ -1,7 +1,5 @@
 """Pictures: what they show of calls, and that only figures change them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from xml.etree import ElementTree
 

@@ -1,7 +1,5 @@
 """The benchmark of the service registry, on a small scale."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

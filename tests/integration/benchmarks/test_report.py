@@ -1,7 +1,5 @@
 """Tables and number formats of the benchmarks, their pages, and the index of the pages."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

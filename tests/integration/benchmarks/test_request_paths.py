@@ -1,7 +1,5 @@
 """The benchmark of what happens inside a cluster finds the steps of a call."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from benchmarks.operations.request_paths.__main__ import calls_table, replacement_table

@@ -1,7 +1,5 @@
 """The throughput benchmark: statistics, tables, the order of turns, and one small run."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The ZooKeeper benchmark: its tables, and an ensemble that loses its leader."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

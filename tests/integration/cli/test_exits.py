@@ -1,7 +1,5 @@
 """Exit codes and messages of failed commands."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

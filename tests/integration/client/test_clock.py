@@ -1,7 +1,5 @@
 """Timeouts still expire when an application's test freezes the time."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

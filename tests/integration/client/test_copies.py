@@ -1,7 +1,5 @@
 """Errors survive the trip back from a process pool, and objects of a client cannot make it."""
 
-from __future__ import annotations
-
 import copy
 import multiprocessing
 import pickle

@@ -1,7 +1,5 @@
 """Hints in error messages about what the caller probably meant."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from typing import Any

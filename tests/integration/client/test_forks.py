@@ -1,7 +1,5 @@
 """Forks: gunicorn's preload, multiprocessing, and os.fork in the middle of everything."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -3,8 +3,6 @@
 Issue numbers are python-etcd3's (kragniz/python-etcd3) unless another repository is named.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

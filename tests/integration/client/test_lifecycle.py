@@ -1,7 +1,5 @@
 """Nothing is left behind: threads, tasks, sockets, processes, log lines."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import signal

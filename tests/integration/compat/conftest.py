@@ -1,7 +1,5 @@
 """A member, and python-etcd3's clients of it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Behavior that ``compat.etcd3`` adds to python-etcd3, against a real server."""
 
-from __future__ import annotations
-
 import gc
 import pickle
 import queue

@@ -1,7 +1,5 @@
 """Blocked locks in the console's view, among many healthy locks and ordinary keys."""
 
-from __future__ import annotations
-
 from etcd_pinwheel.console.sources.claims import MAX_VERIFIED_CLAIMS
 from etcd_pinwheel.console.sources.queues import MAX_LOCKS
 from tests.support.waiting import eventually

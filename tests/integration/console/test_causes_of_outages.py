@@ -1,7 +1,5 @@
 """The causes that the console reports when a real cluster cannot serve requests."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.console.served_console import ServedConsole, new_cluster

@@ -1,7 +1,5 @@
 """Open pages during a permission change, a compaction, or a replacement of the store."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The console inside a host application that chooses the client for each request."""
 
-from __future__ import annotations
-
 from contextlib import asynccontextmanager
 
 import pytest

@@ -1,7 +1,5 @@
 """The rules that the server enforces for compact, defragment and disarm."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -1,7 +1,5 @@
 """The Overview screen's view of clusters with real faults."""
 
-from __future__ import annotations
-
 import json
 from contextlib import ExitStack
 from http.client import HTTPConnection

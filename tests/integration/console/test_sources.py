@@ -1,7 +1,5 @@
 """Sources: reading history in chunks, cancellation, and idle timeouts."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

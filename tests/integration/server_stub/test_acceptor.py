@@ -1,7 +1,5 @@
 """Connections that arrive while the server is being closed: none is lost or left open."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import resource

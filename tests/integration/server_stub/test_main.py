@@ -1,7 +1,5 @@
 """The server's command line: exit codes, readiness, signals, TLS, logs."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """TLS on the client port, with and without certificates of clients."""
 
-from __future__ import annotations
-
 import ssl
 import urllib.request
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A client that opens connections without end cannot use up a member's file descriptors."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import ExitStack
 

@@ -1,7 +1,5 @@
 """Passwords and tokens are in no log, error or file; a storm of logins stops nobody else."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import urllib.error

@@ -1,7 +1,5 @@
 """Members with TLS in etcd's further forms, and clients that use them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Probes and metrics of a member that starts, runs or restarts without a quorum."""
 
-from __future__ import annotations
-
 import ssl
 from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection, HTTPException, HTTPSConnection

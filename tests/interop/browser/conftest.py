@@ -1,7 +1,5 @@
 """Fixtures that drive Chromium through Playwright. Any browser console message fails the test."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

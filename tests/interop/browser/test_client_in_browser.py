@@ -1,7 +1,5 @@
 """The Client screen in a browser."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from contextlib import asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """The code editor and diffs in a browser, on the Keys screen."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

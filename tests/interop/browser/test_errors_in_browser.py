@@ -1,7 +1,5 @@
 """Error messages: the true cause, where they appear, and whether they mark the view as stale."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

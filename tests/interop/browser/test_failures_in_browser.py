@@ -1,7 +1,5 @@
 """The console in front of a failing cluster."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

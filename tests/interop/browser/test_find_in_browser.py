@@ -1,7 +1,5 @@
 """The Find dialog in a browser."""
 
-from __future__ import annotations
-
 import json
 import re
 

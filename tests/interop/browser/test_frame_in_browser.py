@@ -1,7 +1,5 @@
 """The frame around all screens: the timeline, URLs, proxies, and the connection to the console."""
 
-from __future__ import annotations
-
 import ast
 import re
 import shutil

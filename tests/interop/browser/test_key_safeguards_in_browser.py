@@ -1,7 +1,5 @@
 """The Keys screen's safeguards for leases and for the keys that recipes own, in production."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

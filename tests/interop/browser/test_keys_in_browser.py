@@ -1,7 +1,5 @@
 """The Keys screen: browsing, editing, TTLs, copies, export and import."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

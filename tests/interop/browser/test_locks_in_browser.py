@@ -1,7 +1,5 @@
 """The Locks screen in a browser."""
 
-from __future__ import annotations
-
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,7 +1,5 @@
 """Logging in to ``pinwheel console`` when etcd has authentication enabled."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """More visible tabs than the six connections that a browser opens to one host."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

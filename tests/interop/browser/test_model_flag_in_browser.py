@@ -1,7 +1,5 @@
 """``pinwheel console --model``: titles and validation without mounting the console."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

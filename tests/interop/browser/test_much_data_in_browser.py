@@ -1,7 +1,5 @@
 """The Keys screen with very many keys."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

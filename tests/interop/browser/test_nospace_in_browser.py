@@ -1,7 +1,5 @@
 """Recovery from a NOSPACE alarm on the Overview screen."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The Overview screen of a healthy cluster."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The Services screen in a browser."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

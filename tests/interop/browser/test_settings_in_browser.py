@@ -1,7 +1,5 @@
 """The Settings screen in a browser."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Creating, importing, exporting, comparing and copying settings in the browser."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Every screen and a newcomer's first tasks, on the shop of ``pinwheel console --demo``."""
 
-from __future__ import annotations
-
 import re
 from contextlib import asynccontextmanager
 

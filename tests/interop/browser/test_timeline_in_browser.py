@@ -1,7 +1,5 @@
 """Collapsing the timeline, and the names of its lanes."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """``pinwheel console --demo`` installed from the wheel."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

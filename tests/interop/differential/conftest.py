@@ -1,7 +1,5 @@
 """The pair of servers for the differential tests: one per module, replaced if a server dies."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack

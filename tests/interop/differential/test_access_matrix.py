@@ -1,7 +1,5 @@
 """Permissions while authentication is on: every RPC, called by five kinds of callers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -3,8 +3,6 @@
 Needs Go and bbolt, as Debian's golang-go and golang-github-coreos-bbolt-dev have them.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Key-value commands: ``pinwheel``, invoked as ``etcdctl``, prints the same as etcdctl."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import rpcs

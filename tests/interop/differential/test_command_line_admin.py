@@ -1,7 +1,5 @@
 """Administrative commands: ``pinwheel`` prints the same as each release of etcdctl."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

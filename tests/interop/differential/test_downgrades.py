@@ -3,8 +3,6 @@
 That it is enabled is a known difference, since etcd 3.5.1 does not answer (downgrade-enable).
 """
 
-from __future__ import annotations
-
 import re
 
 from etcd_pinwheel.protos import rpcs

@@ -1,7 +1,5 @@
 """etcdctl, a Go client, prints the same for our server as for etcd."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """etcdctl through every group of commands, over TLS, while users are asked for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``pinwheel`` has every command and flag of etcdctl, with the same output and exit codes."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

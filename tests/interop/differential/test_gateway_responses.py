@@ -3,8 +3,6 @@
 Only the differences that ``DELIBERATE`` lists are allowed, and the texts about a malformed body.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """The harness detects every changed response, and reports no other difference."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing, nullcontext
 from typing import Any

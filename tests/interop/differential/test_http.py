@@ -1,7 +1,5 @@
 """HTTP/1.1 requests to the client port."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Each known difference is reproduced. A row of the table without a difference fails."""
 
-from __future__ import annotations
-
 import dataclasses
 import time
 from collections.abc import Callable

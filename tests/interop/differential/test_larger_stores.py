@@ -1,7 +1,5 @@
 """Thousands of keys: ranges, pages, sorting, deletion and hashes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

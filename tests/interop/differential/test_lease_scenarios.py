@@ -1,7 +1,5 @@
 """Leases over time: expiry, keep-alive, and keys that change their lease."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

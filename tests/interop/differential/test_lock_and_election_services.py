@@ -1,7 +1,5 @@
 """etcd's Lock and Election services: the same callers queue at both servers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import grpc

@@ -1,7 +1,5 @@
 """The log lines that scripts wait for and operators' tools look for, which etcd writes too."""
 
-from __future__ import annotations
-
 import json
 import socket
 from contextlib import closing

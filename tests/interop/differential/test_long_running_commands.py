@@ -1,7 +1,5 @@
 """Leases, watches, locks and elections: ``pinwheel`` compared with etcdctl."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Alarms, quota, snapshots, and the state after a kill."""
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Membership changes by etcdctl, on clusters of etcd and of our server."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """A new cluster at addresses where members of another one still run."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 

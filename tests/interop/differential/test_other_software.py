@@ -1,7 +1,5 @@
 """Software made for etcd, with our server in its place."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """Periodic actions of the servers: progress notifications and compaction."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Random changes of users, roles and rights, and calls by those users, on both servers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

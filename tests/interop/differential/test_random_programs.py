@@ -1,7 +1,5 @@
 """The same random programs on etcd and on our server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

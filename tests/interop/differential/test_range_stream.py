@@ -3,8 +3,6 @@
 They must equal those of its own RangeStream, too, which it has since 3.7.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Single calls: all invalid arguments, and unusual ones that are accepted."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Snapshots take a store from the bundled server to etcd, and back."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Both servers started with the same flags: what they serve, and where."""
 
-from __future__ import annotations
-
 import json
 import ssl
 import urllib.request

@@ -1,7 +1,5 @@
 """Watches that random programs do not cover: big batches, fragments, long catching up."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """All calls that depend on a leader, to a member whose two peers are down."""
 
-from __future__ import annotations
-
 from tests.support.lockstep.comparison import Delta
 from tests.support.lockstep.differences import Excuses
 from tests.support.lockstep.orphan import CALLS, PAGES, STREAMS, answers

@@ -1,7 +1,5 @@
 """Servers for the tests of both drivers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Cases that tooz's tests omit: URLs, faults, leaks, and running next to its etcd3gw driver."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Callable, Iterator

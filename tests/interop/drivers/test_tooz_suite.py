@@ -1,7 +1,5 @@
 """tooz's own tests judge the driver."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

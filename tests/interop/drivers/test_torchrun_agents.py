@@ -1,7 +1,5 @@
 """Real agents of torchrun, with the program and the command of the page."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

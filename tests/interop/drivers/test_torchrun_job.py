@@ -1,7 +1,5 @@
 """The part of torchrun's back end that needs no torch."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 It is a separate program, because these tests leave coordinators running.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import json
 import socket

@@ -3,8 +3,6 @@
 It runs in torch's environment, with an endpoint as its argument.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 import threading

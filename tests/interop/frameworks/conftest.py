@@ -1,7 +1,5 @@
 """A member for the pages' programs, and a folder to run them in."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

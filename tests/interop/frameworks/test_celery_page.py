@@ -1,7 +1,5 @@
 """The page about Celery, in a worker with a pool of forked processes and a folder as its broker."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 from collections.abc import Callable, Iterator

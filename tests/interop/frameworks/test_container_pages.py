@@ -5,8 +5,6 @@ the host's Python in place of the base image. Each service, pod and probe runs i
 as PID 1 and user 10001 with a read-only root.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

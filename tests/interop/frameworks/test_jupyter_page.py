@@ -1,7 +1,5 @@
 """The cells of the page about Jupyter, in a real kernel."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -3,8 +3,6 @@
 What is gone when a server has ended was given up: a lease would live for seconds more.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Clusters of bundled servers and etcds: 3.7, 3.6 and 3.5."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.support.real_etcd import BUILT

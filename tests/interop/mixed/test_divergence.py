@@ -1,7 +1,5 @@
 """A bundled member whose store was altered fences itself, and the others keep serving."""
 
-from __future__ import annotations
-
 import urllib.error
 import urllib.request
 

@@ -1,7 +1,5 @@
 """A bundled member keeps requests that an etcd would mishandle out of the log."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import rpcs

@@ -1,7 +1,5 @@
 """A short run of the differential fuzzer against each etcd release."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.fuzzer.run import Options, Run

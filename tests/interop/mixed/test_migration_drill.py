@@ -1,7 +1,5 @@
 """``pinwheel migrate`` with real members, under load. The tests start the new members."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

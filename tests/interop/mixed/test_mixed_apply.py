@@ -1,7 +1,5 @@
 """Entries that once had different effects on a bundled member and on an etcd."""
 
-from __future__ import annotations
-
 import grpc
 import pytest
 

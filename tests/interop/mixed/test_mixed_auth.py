@@ -1,7 +1,5 @@
 """Unusual auth entries have the same effect on a bundled member as on each etcd release."""
 
-from __future__ import annotations
-
 import random
 from contextlib import ExitStack
 

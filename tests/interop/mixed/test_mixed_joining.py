@@ -1,7 +1,5 @@
 """A member of one kind joins a cluster of the other: as a learner, then voter, then leader."""
 
-from __future__ import annotations
-
 import random
 import threading
 from contextlib import suppress

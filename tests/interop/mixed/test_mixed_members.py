@@ -1,7 +1,5 @@
 """Requests and decisions that both kinds of members must agree on, under a leader of either."""
 
-from __future__ import annotations
-
 import time
 import urllib.request
 from contextlib import suppress

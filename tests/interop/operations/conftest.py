@@ -1,7 +1,5 @@
 """The servers of these tests, ours and a real etcd as for the client's, and the examples."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Publish, follow, compare and roll back: from a program, as a command, and with rights."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The same steps in several languages do the same on both servers."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Keys come from other stores: from a real ZooKeeper, and from what Consul exports."""
 
-from __future__ import annotations
-
 import base64
 import json
 import runpy

@@ -1,7 +1,5 @@
 """The alert rules and the dashboard of examples/monitoring fit what both servers export."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

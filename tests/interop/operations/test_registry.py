@@ -1,7 +1,5 @@
 """The example shows what a registration looks like in etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """examples/operations/replace_member.py puts a new member in the place of a dead one."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -4,8 +4,6 @@ The machines of the pages are addresses that Linux has on its loopback device, s
 ports are the same. Only the network and the folders are replaced.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re

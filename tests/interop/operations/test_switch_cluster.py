@@ -1,7 +1,5 @@
 """A prefix moves to another cluster, and back, while it is written."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """examples/operations/two_sites.py fails over to the copy in another cluster, and goes back."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Programs for python-etcd3 run after one changed line, and get what they got before."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from importlib.util import find_spec

@@ -1,7 +1,5 @@
 """python-etcd3's own tests, from the package index, judge ``compat.etcd3`` on both servers."""
 
-from __future__ import annotations
-
 import ast
 import hashlib
 import inspect

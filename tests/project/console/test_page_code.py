@@ -1,7 +1,5 @@
 """The page's own code, as its compiler sees it."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 ``python other_client.py CLIENT ACTION HOST:PORT`` prints a line for each thing that happens.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from typing import Any

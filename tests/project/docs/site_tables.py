@@ -7,8 +7,6 @@ its own box with a visible scrollbar. The page itself must never scroll horizont
 The check is skipped if Chromium is not installed.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

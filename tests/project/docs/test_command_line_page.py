@@ -1,7 +1,5 @@
 """The command-line page matches the program."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """The page on custom balancers lists every event and action with its arguments."""
 
-from __future__ import annotations
-
 import re
 from inspect import signature
 from typing import get_args

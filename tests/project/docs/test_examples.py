@@ -1,7 +1,5 @@
 """The examples print what they should, with the bundled server and with a real etcd."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The README as a package index shows it, without the repository's other files."""
 
-from __future__ import annotations
-
 import re
 import runpy
 

@@ -1,7 +1,5 @@
 """The commands that install the package work where their pages and messages say."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The comparison with other clients in docs/index.md is true of their released packages."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Callable, Iterator

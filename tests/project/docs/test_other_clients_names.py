@@ -1,7 +1,5 @@
 """The tables of names in other clients: this client's names run, and the others exist."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The API reference has every public name."""
 
-from __future__ import annotations
-
 import re
 import runpy
 from importlib import import_module

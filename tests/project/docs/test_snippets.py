@@ -4,8 +4,6 @@ A line ``expression  # -> value`` is checked. A block that begins with ``# name.
 that file. All other blocks run in the order of the page.
 """
 
-from __future__ import annotations
-
 import re
 import signal
 import sys

@@ -3,8 +3,6 @@
 ``python tests/project/docs/test_tables.py`` updates the flags in docs/server/flags.md.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

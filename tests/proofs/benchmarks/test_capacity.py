@@ -1,7 +1,5 @@
 """A short run of the capacity benchmark."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """A short run of the cluster benchmark."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A short run of the benchmark of etcd's parameters."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A short run of the service discovery benchmark."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """A short run of the benchmark that traces a request through a cluster."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import subprocess

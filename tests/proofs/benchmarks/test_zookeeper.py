@@ -1,7 +1,5 @@
 """A leader failure in a real ZooKeeper ensemble."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.operations.zookeeper import servers

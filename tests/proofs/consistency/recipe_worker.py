@@ -4,8 +4,6 @@ What it does is written to etcd under a condition that only holds while it may d
 store's history shows who did what when.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

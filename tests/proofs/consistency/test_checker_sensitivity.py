@@ -1,7 +1,5 @@
 """The checker of histories accepts valid histories and detects each kind of error."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import replace

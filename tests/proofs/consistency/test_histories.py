@@ -4,8 +4,6 @@ Each test runs eight clients and four watches against three members, injects a f
 history: strict serializability of all answers, and all guarantees of the watches.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ Every change outdates the writes that are in flight. The client sends them again
 not apply any of them twice.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Callable

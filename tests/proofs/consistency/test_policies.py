@@ -5,8 +5,6 @@ linearizable read is stale, and watches report every event once and in order. Th
 all these errors (test_checker_sensitivity.py), whether the client or the server causes them.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from itertools import product

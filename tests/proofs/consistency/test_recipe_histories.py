@@ -3,8 +3,6 @@
 Workers are processes, members too. Both are killed, members are also paused. Each seed is printed.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """A snapshot of a million keys moves between the bundled server and etcd."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 The Go module in this directory is the harness. ``storage_test.go`` says what it runs.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

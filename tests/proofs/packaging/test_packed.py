@@ -1,7 +1,5 @@
 """The package works from a zip file, and in a program that PyInstaller has made."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The simulator detects known bugs, planted one at a time."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.server_stub.replication.consensus import Consensus

@@ -1,7 +1,5 @@
 """The simulator itself: runs are reproducible, and its parts work."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A balancer driver for tests, which checks the policy's contract at every step."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 

@@ -1,7 +1,5 @@
 """``pinwheel console`` as a subprocess, with a minimal HTTP client in place of a browser."""
 
-from __future__ import annotations
-
 import json
 import os
 import ssl

@@ -1,7 +1,5 @@
 """Drive the asyncio client from a blocking test, so that one test covers both APIs."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import sys

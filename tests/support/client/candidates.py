@@ -1,7 +1,5 @@
 """Candidates of one election on a fake store, advanced one request at a time in any order."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Coroutine

@@ -1,7 +1,5 @@
 """Wait for a client's connection attempts to fail."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.waiting import eventually

@@ -1,7 +1,5 @@
 """The bundled server's store in memory, and a call whose requests the test passes to it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Generator
 from contextvars import Context

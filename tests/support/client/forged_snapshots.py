@@ -1,7 +1,5 @@
 """A server that sends the snapshot bytes that a test specifies."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A TCP proxy that can forget connections like a NAT gateway, or give a member another address."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from typing import Self

@@ -1,7 +1,5 @@
 """A client whose runtime and clock the test controls, without sockets."""
 
-from __future__ import annotations
-
 import math
 import weakref
 from collections.abc import Callable, Sequence

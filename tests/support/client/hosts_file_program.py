@@ -3,8 +3,6 @@
 The arguments are the client API and the addresses of two members. The test checks the output.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import ExitStack
 from pathlib import Path

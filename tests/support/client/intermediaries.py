@@ -1,7 +1,5 @@
 """Proxy programs and an HTTP CONNECT tunnel between a client and a server."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A job queue on the bundled server's store, in virtual time, with a scriptable network."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any

@@ -1,7 +1,5 @@
 """Run a program and restart its member midway."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

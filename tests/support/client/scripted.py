@@ -1,7 +1,5 @@
 """A scripted balancer and runtime that record their calls."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Drive one call through scripted responses, without sockets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

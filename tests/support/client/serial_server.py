@@ -1,7 +1,5 @@
 """A keep-alive machine and a simulated etcd that handles each stream's renewals serially."""
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A client's streams on a fake store, where the test controls when messages arrive."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextvars import Context, copy_context

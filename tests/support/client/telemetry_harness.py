@@ -1,7 +1,5 @@
 """Drive a scripted call with telemetry enabled."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcd_pinwheel.client.auth.sources import Password

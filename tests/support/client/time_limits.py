@@ -1,7 +1,5 @@
 """A signal handler that raises an exception, as time limits do."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
 from typing import Any, NoReturn

@@ -1,7 +1,5 @@
 """The bundled server's store behind a network that drops, delays and duplicates requests."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from copy import deepcopy
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """An HTTP client for the web servers that tests start."""
 
-from __future__ import annotations
-
 import urllib.request
 
 

@@ -10,8 +10,6 @@ Only writes with an unknown outcome need a search. For each revision that no kno
 the checker tries each of them, depth first.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 States are immutable dictionaries, and a request returns a new one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TypeAlias

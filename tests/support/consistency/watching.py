@@ -4,8 +4,6 @@ Events must be ordered, unique, atomic and reliable. Every revision that changed
 received once, in order and complete.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ One client is bound to each member, and others use all members. Each has a watch
 recorded as not applied or as unknown, depending on the client's error.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 import time

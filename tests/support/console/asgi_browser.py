@@ -1,7 +1,5 @@
 """A minimal browser that calls an ASGI application directly and keeps its cookies."""
 
-from __future__ import annotations
-
 import json
 from http.cookies import SimpleCookie
 from urllib.parse import unquote

@@ -1,7 +1,5 @@
 """A cluster and its console, shared by the tests of a module. Each test uses separate keys."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Clusters with a small quota, for tests of the recovery from a NOSPACE alarm."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.client.errors import NoSpace

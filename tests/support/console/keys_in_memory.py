@@ -1,7 +1,5 @@
 """An in-memory store with the read methods that the tree uses."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 
 from etcd_pinwheel.client.results import KeyValue, RangeResult

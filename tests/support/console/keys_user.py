@@ -1,7 +1,5 @@
 """A user of the Keys screen, who calls its views and actions as the page does."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 

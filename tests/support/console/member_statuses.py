@@ -1,7 +1,5 @@
 """Builders for members, their status responses and their states."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcd_pinwheel.client.operations.maintenance import Status

@@ -3,8 +3,6 @@
 Install the fonts Inter and Noto Sans CJK first. Without the latter, the language switch is boxes.
 """
 
-from __future__ import annotations
-
 import shutil
 
 from playwright.sync_api import sync_playwright

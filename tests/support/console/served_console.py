@@ -1,7 +1,5 @@
 """A console served from a thread, for tests that send it HTTP requests."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

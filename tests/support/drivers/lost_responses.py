@@ -1,7 +1,5 @@
 """A proxy that drops the response to a write."""
 
-from __future__ import annotations
-
 import select
 import socket
 import threading

@@ -1,7 +1,5 @@
 """The code in the drivers' sections of the docs, or on their pages in an archived release."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """A member with TLS and a user."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

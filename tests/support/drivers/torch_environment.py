@@ -1,7 +1,5 @@
 """PyTorch in a separate environment under ``.venvs/``, because it takes several gigabytes."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Silent corruption of a bundled member's store."""
 
-from __future__ import annotations
-
 from etcd_pinwheel.protos.mvccpb import KeyValue
 from etcd_pinwheel.server_stub.auth.store import REVISION_KEY
 from etcd_pinwheel.server_stub.local import AnyMember

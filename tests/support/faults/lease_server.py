@@ -1,7 +1,5 @@
 """A gRPC lease server without a clock, which imitates other etcd releases."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A three-process cluster, and faults to inject into a member during a client's calls."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field

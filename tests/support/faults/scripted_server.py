@@ -4,8 +4,6 @@ It reproduces behavior that a gRPC server never shows, or shows only in races th
 trigger. One :class:`Script` applies to every connection and request.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading

@@ -1,7 +1,5 @@
 """A write-ahead log after a power cut: it ends with an incomplete record."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcd_pinwheel.server_stub.local import AnyMember

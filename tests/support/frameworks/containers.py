@@ -4,8 +4,6 @@ The base image is this machine's ``/usr``, its Python and the tests' libraries, 
 network is an isolated bridge, and names resolve only through a hosts file.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

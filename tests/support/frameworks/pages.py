@@ -1,7 +1,5 @@
 """The files and commands that the pages of ``docs/integrations`` show."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from posixpath import normpath

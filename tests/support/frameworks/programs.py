@@ -1,7 +1,5 @@
 """A shell that runs a page's commands as a user would."""
 
-from __future__ import annotations
-
 import math
 import os
 import shlex

@@ -1,7 +1,5 @@
 """The fuzzer's command line."""
 
-from __future__ import annotations
-
 import argparse
 import logging
 import sys

@@ -1,7 +1,5 @@
 """The cluster driver: starts the members, sends raw requests, logs users in and injects outages."""
 
-from __future__ import annotations
-
 import tempfile
 import time
 import urllib.request

@@ -1,7 +1,5 @@
 """Comparison of the members' replicated state, as each member reports it through the API."""
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left
 from collections.abc import Callable

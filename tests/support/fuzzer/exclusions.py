@@ -4,8 +4,6 @@ They are sent through a bundled member instead, which must make them safe for th
 The only exception is in :meth:`Exclusions.is_unsafe_through_any_member`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -4,8 +4,6 @@ Requests come in rounds. Each round first restores a working set of users and pe
 most of its requests get past the permission check, and then favors one group of request types.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any

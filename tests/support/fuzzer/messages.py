@@ -1,7 +1,5 @@
 """Requests and responses without the validation that Python's protobuf applies."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum

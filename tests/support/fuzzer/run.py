@@ -1,7 +1,5 @@
 """One run of the fuzzer: its options, its main loop and its report."""
 
-from __future__ import annotations
-
 import logging
 import math
 import time

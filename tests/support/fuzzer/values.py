@@ -1,7 +1,5 @@
 """Random field values: mostly from small pools, so that requests collide, and sometimes unusual."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from random import Random
 from typing import Any

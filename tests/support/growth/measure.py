@@ -1,7 +1,5 @@
 """Run a workload against a simulated member, and read its cost from the member's metrics."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine

@@ -1,7 +1,5 @@
 """The table of costs in the manual."""
 
-from __future__ import annotations
-
 import re
 
 from tests.support.paths import ROOT

@@ -1,7 +1,5 @@
 """The operations of random programs: a few keys, and every option of every request."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Hypothesis settings for random programs that run against real servers."""
 
-from __future__ import annotations
-
 from hypothesis import HealthCheck, settings
 
 bounded = settings(

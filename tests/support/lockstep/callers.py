@@ -1,7 +1,5 @@
 """Five kinds of callers, and a request for each RPC that some of them may not send."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import grpc

@@ -4,8 +4,6 @@
 every command would dominate the run time.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import subprocess

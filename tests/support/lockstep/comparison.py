@@ -1,7 +1,5 @@
 """Field-by-field comparison of two responses, with expected differences masked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any

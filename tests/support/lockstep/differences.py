@@ -1,7 +1,5 @@
 """The table of known differences. Only its rows excuse a difference."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 python -m tests.support.lockstep.document
 """
 
-from __future__ import annotations
-
 from tests.support.paths import ROOT
 
 from .differences import rows

@@ -1,7 +1,5 @@
 """etcdctl, run with the same arguments against both servers."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The responses of an etcd member and a bundled member that have no quorum."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """HTTP pages of both client ports."""
 
-from __future__ import annotations
-
 import http.client
 import json
 from dataclasses import dataclass

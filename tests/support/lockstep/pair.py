@@ -1,7 +1,5 @@
 """A real etcd and the bundled server, which get the same requests and must respond alike."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Programs as data: operations with relative revisions, and how to run them on a pair."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

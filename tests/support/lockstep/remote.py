@@ -1,7 +1,5 @@
 """A simple gRPC client for one member: outcomes of calls, and messages of streams."""
 
-from __future__ import annotations
-
 import queue
 import threading
 from collections.abc import Callable, Iterator

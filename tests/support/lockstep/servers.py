@@ -1,7 +1,5 @@
 """The two processes of a pair: a real etcd and the bundled server, with the same flags."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Save a snapshot from one server and start another server from it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The client port of a member that has started without its peer."""
 
-from __future__ import annotations
-
 import http.client
 from contextlib import ExitStack, closing
 from pathlib import Path

@@ -4,8 +4,6 @@ The expected number of events of a watcher follows from the events that a watch 
 from the real etcd. Their contents are compared between the two servers.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from itertools import takewhile

@@ -1,7 +1,5 @@
 """Fixtures that run one test with the sync client, the asyncio client and both transports."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Fixtures for single-member servers: the bundled server and a real etcd."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress

@@ -1,7 +1,5 @@
 """Finds the changes of a surface that break programs."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from itertools import zip_longest

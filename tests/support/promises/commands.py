@@ -1,7 +1,5 @@
 """The commands of ``pinwheel`` as tables: a row for each flag, and one for the arguments."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import click

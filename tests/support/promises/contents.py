@@ -1,7 +1,5 @@
 """Everything that clients can read from a cluster, as data to compare."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Public names outside Python signatures: extras, driver options, routes and protobuf names."""
 
-from __future__ import annotations
-
 import tomllib
 import warnings
 from collections.abc import Iterator

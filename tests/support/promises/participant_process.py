@@ -1,7 +1,5 @@
 """The test's side of ``participant.py``."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

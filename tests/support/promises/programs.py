@@ -7,8 +7,6 @@ only if it differs from the current one, and only once if several releases share
 compared by content, so moving a file or rewording its prose adds no test run.
 """
 
-from __future__ import annotations
-
 import ast
 import io
 import re

@@ -4,8 +4,6 @@
 without a public name is ``Any``. The text is valid Python, so it can be parsed and type-checked.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import sys

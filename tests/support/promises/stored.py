@@ -1,7 +1,5 @@
 """Data that earlier releases stored, and members that run on it."""
 
-from __future__ import annotations
-
 import tarfile
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager

@@ -13,8 +13,6 @@ Never regenerate an archive with a later release. Each contains:
 The write-ahead logs are stored as sparse files, so extracting a fresh copy takes milliseconds.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import tarfile

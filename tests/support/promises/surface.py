@@ -10,8 +10,6 @@ of the base. Where a type has no public name, as that of ``client.members``, its
 of the type. Names of ``etcd_pinwheel`` have no prefix, others the last part of their module's name.
 """
 
-from __future__ import annotations
-
 import ast
 import dataclasses
 import inspect

@@ -4,8 +4,6 @@ Each signature becomes a protocol, which today's function or method must impleme
 the same arguments, and its result must be assignable to the same type.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Run the simulator: many seeds, one seed with its trace, or a search for detecting seeds."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

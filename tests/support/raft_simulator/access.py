@@ -1,7 +1,5 @@
 """A reference model of users, roles and permissions, computed from the log."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace

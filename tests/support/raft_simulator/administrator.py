@@ -1,7 +1,5 @@
 """The client that sets up users and roles, and then keeps changing them."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from .access import ROOT

@@ -14,8 +14,6 @@ These crash recovery cases are easy to break in the WAL and the startup code:
   would treat that as corruption.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial

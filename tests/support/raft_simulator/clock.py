@@ -1,7 +1,5 @@
 """Virtual time, which advances from one scheduled event to the next."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import Executor

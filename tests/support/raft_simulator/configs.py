@@ -1,7 +1,5 @@
 """The configurations in the log: equal on all members, and changed in small steps."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

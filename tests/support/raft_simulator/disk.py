@@ -4,8 +4,6 @@ The log is the real one, on real files (in memory if possible). Only the time at
 durable is virtual. A power cut loses sectors that were never synced: all, the last ones, or any.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

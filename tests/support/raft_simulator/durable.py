@@ -1,7 +1,5 @@
 """An independent record of the state that each member's disk must keep through any crash."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from etcd_pinwheel.protos import raftpb

@@ -1,7 +1,5 @@
 """The end of a run: without faults, the cluster must recover and have kept its guarantees."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, PutRequest

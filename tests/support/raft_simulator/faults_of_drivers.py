@@ -3,8 +3,6 @@
 Each one edits a few lines in the source of a real method.
 """
 
-from __future__ import annotations
-
 from etcd_pinwheel.server_stub.member import boot
 from etcd_pinwheel.server_stub.replication.consensus import Consensus
 from etcd_pinwheel.server_stub.replication.periodic_snapshots import PeriodicSnapshots

@@ -1,7 +1,5 @@
 """Planted bugs in replication, the Raft log and the WAL."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcd_pinwheel.protos import raftpb

@@ -1,7 +1,5 @@
 """Planted bugs in membership changes, leases, watches and authorization."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcd_pinwheel.protos import raftpb

@@ -1,7 +1,5 @@
 """Planted bugs in elections, in their persistent state, and in linearizable reads."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcd_pinwheel.protos import raftpb

@@ -1,7 +1,5 @@
 """The history that all members must share, as recorded by the run."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from zlib import crc32
 

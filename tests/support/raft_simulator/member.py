@@ -1,7 +1,5 @@
 """A simulated machine that runs the real server's components, and can crash at any step."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """The expected store: keys and revisions, computed from the log in a simple way."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from dataclasses import dataclass
 

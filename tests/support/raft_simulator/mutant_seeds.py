@@ -1,7 +1,5 @@
 """The seeds that detect each planted bug: how to find and store them."""
 
-from __future__ import annotations
-
 import json
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import asdict, dataclass

@@ -3,8 +3,6 @@
 Each mutant patches functions of the product during one run. Its docstring describes the bug.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager

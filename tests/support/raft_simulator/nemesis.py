@@ -1,7 +1,5 @@
 """Fault injection. Each fault in the profile is a method of :class:`Nemesis`."""
 
-from __future__ import annotations
-
 import shutil
 from collections import Counter
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The network between members: with delays, losses and cut links."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from random import Random

@@ -1,7 +1,5 @@
 """The functions that plant bugs."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import textwrap

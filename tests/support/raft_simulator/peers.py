@@ -1,7 +1,5 @@
 """The peer transport of a simulated member, which uses the virtual network instead of sockets."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterable
 from pathlib import Path

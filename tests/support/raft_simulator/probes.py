@@ -3,8 +3,6 @@
 They only surround the real methods. The server decides when each method is called.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path

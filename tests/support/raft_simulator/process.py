@@ -1,7 +1,5 @@
 """A member's operating system process: its clock, its threads, pauses and death."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Executor, Future

@@ -1,7 +1,5 @@
 """The parameters of a run: sizes, speeds and faults, all drawn from its seed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, fields
 from random import Random
 

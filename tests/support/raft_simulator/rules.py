@@ -4,8 +4,6 @@ Rules are named as in the Raft paper where it has a name for them. Each check is
 only what the step may have changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

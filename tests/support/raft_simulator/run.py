@@ -1,7 +1,5 @@
 """One run: a cluster with faults, then without, and the final checks."""
 
-from __future__ import annotations
-
 import logging
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Request handlers, which connect the simulated clients to a member's real services."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from etcd_pinwheel.protos.errors import (

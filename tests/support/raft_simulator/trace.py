@@ -1,7 +1,5 @@
 """The trace of a run: a hash of all lines, and the last lines as text."""
 
-from __future__ import annotations
-
 import zlib
 from collections import deque
 from collections.abc import Callable

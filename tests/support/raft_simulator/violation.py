@@ -1,7 +1,5 @@
 """Broken rules."""
 
-from __future__ import annotations
-
 
 class Violation(AssertionError):
     """A broken invariant; ``rule`` is its short name."""

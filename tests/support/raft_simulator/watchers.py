@@ -1,7 +1,5 @@
 """Watching clients, which must get every event once and in order, across crashes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from etcd_pinwheel.protos.mvccpb import Event

@@ -1,7 +1,5 @@
 """Clients: their operations, and checks of the replies."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from etcd_pinwheel.protos.etcdserverpb import (

@@ -1,7 +1,5 @@
 """One simulated cluster with its network, clients and faults."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

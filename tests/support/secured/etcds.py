@@ -1,7 +1,5 @@
 """Servers with authentication, set up by root, where alice may access the keys from "a"."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import urllib.request

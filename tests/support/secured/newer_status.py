@@ -4,8 +4,6 @@ The rule applies from 3.4.43, 3.5.29, 3.6.10 and 3.7.0, and some releases allow 
 rejects requests with the error messages of the etcd behind it.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Keys for servers that issue JWTs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from cryptography.hazmat.primitives import serialization

@@ -1,7 +1,5 @@
 """Write and read whole bbolt files."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from unittest.mock import patch

@@ -1,7 +1,5 @@
 """Parse the server's command line and list the flags in a help text."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

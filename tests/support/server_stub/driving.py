@@ -1,7 +1,5 @@
 """Reads, writes and checks that the tests of clusters share."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """A gRPC listener with test services, and a client that can violate the protocol."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """An LMDB file with every kind of page."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

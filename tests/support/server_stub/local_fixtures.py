@@ -1,7 +1,5 @@
 """Fixtures for the tests of local members: an echo server, the etcd binary and clusters."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterator

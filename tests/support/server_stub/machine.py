@@ -1,7 +1,5 @@
 """An applier on a memory backend, for tests that apply requests as data."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

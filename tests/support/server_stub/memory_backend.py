@@ -1,7 +1,5 @@
 """A backend in memory, for tests."""
 
-from __future__ import annotations
-
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.mvcc.sorted_map import SortedMap
 from etcd_pinwheel.server_stub.storage.write_buffer import first_of

@@ -1,7 +1,5 @@
 """Members whose peer transports are connected over loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

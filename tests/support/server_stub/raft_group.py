@@ -1,7 +1,5 @@
 """A few cores connected by a network without delay, checked after every step."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import count

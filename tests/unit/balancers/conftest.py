@@ -1,7 +1,5 @@
 """A driver for ``health_aware`` whose clock the test sets."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from random import Random

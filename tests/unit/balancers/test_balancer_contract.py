@@ -5,8 +5,6 @@ events. Where the model of a generation deviates from the rules, its own rules a
 ``MODELS``. Longer scenarios are in test_balancer_scenarios.py.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

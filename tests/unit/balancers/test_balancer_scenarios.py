@@ -1,7 +1,5 @@
 """Every built-in policy over a thousand calls or changes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import fields, is_dataclass

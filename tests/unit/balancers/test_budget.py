@@ -1,7 +1,5 @@
 """The budget for extra work, its signal, and the probes that it limits."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import pairwise
 from random import Random

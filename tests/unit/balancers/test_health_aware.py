@@ -1,7 +1,5 @@
 """health_aware: picks, and what the outcomes of calls change."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """health_aware: results of probes, recovery, options and bounds."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from itertools import pairwise

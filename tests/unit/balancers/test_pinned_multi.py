@@ -17,8 +17,6 @@ Errors, retries and tokens are in test_policy_tables.py. grpc does the reconnect
 backoff. etcd 3.2.0 to 3.2.9, which drop all connections except the pin's, are not modeled.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

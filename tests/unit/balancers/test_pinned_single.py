@@ -8,8 +8,6 @@ a lost ping ends the connection. A switch that blocks until the old pin is close
 since there is no pin until then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 

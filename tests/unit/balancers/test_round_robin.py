@@ -14,8 +14,6 @@ The retry interceptor with its backoff and error classes, learners and tokens ar
 test_policy_tables.py. Reconnecting, keepalive and message sizes are grpc's part.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

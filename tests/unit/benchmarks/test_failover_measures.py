@@ -1,7 +1,5 @@
 """The failover benchmark's measures and audits, over synthetic recordings."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

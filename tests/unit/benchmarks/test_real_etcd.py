@@ -1,7 +1,5 @@
 """The choice of a real etcd for the tests and benchmarks."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

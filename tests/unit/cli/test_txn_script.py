@@ -1,7 +1,5 @@
 """The lines that ``txn`` reads."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Settings from arguments, mappings, files and variables; errors that name the field."""
 
-from __future__ import annotations
-
 import codecs
 import gc
 import threading

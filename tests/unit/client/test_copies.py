@@ -3,8 +3,6 @@
 Every public name is looked at, so that a new one is not forgotten.
 """
 
-from __future__ import annotations
-
 import copy
 import inspect
 import pickle

@@ -1,7 +1,5 @@
 """Endpoint parsing and normalization."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Importing the client loads what every program needs; the rest waits until it is used."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import subprocess

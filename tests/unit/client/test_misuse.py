@@ -1,7 +1,5 @@
 """An invalid argument is rejected by name before anything is sent."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Leases, locks, elections and watches reject an invalid argument by name."""
 
-from __future__ import annotations
-
 import copy
 import pickle
 from collections.abc import Callable

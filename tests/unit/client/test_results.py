@@ -1,7 +1,5 @@
 """Results built on the fast path behave like normally constructed frozen dataclasses."""
 
-from __future__ import annotations
-
 import copy
 import pickle
 from dataclasses import FrozenInstanceError, asdict, replace

@@ -1,7 +1,5 @@
 """Behavior that ``compat.etcd3`` adds to python-etcd3, which python-etcd3's tests cannot see."""
 
-from __future__ import annotations
-
 import queue
 import sys
 from ipaddress import ip_address

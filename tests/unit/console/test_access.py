@@ -1,7 +1,5 @@
 """Access control for every route and method."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.client.config import Config

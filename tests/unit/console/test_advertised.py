@@ -1,7 +1,5 @@
 """Members that the console reaches only at their advertised URLs."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

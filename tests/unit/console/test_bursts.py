@@ -1,7 +1,5 @@
 """Grouping changes into bursts."""
 
-from __future__ import annotations
-
 from etcd_pinwheel.console.sources.bursts import MAX_BURSTS, Bursts, Point, parent_of
 
 CREATED, CHANGED, DELETED = "created", "changed", "deleted"

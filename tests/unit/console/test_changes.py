@@ -1,7 +1,5 @@
 """The rows and the headline of the Changes screen."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.console.notes import Notes

@@ -1,7 +1,5 @@
 """The Client screen's account of endpoints and routing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf
 

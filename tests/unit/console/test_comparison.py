@@ -1,7 +1,5 @@
 """Line-based diffs."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

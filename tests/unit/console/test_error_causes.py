@@ -1,7 +1,5 @@
 """The kind, the cause and the outcome that the page gets for each error."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The failure simulation and the cluster diagram."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.console.screens.overview.diagram import diagram_of

@@ -1,7 +1,5 @@
 """Find's results, limits and coverage report, against a real store without a browser."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

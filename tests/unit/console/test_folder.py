@@ -1,7 +1,5 @@
 """Grouping of deletions into waves."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.console.screens.keys.folder import latest_wave

@@ -1,7 +1,5 @@
 """The Overview screen's health headline."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.client.operations.maintenance import Alarm, AlarmType

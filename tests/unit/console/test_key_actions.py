@@ -1,7 +1,5 @@
 """Saving, deleting and restoring keys on a real store, without overwriting concurrent changes."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.console import guarded

@@ -1,7 +1,5 @@
 """Duplicating and renaming keys and prefixes, on a real store."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.console import guarded

@@ -1,7 +1,5 @@
 """Export and import of keys, on a real store."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from codecs import BOM_UTF8

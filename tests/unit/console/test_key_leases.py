@@ -1,7 +1,5 @@
 """TTLs, and the rule that a restored key never loses its lease by default."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel import AsyncClient

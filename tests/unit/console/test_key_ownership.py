@@ -1,7 +1,5 @@
 """Recognition and protection of the keys that recipes own."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.client.recipes.discovery import layouts

@@ -1,7 +1,5 @@
 """Ranges of keys."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """The in-memory history of keys."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

@@ -1,7 +1,5 @@
 """The views of the Keys screen, on a real store."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.client.aio.client import AsyncClient

@@ -1,7 +1,5 @@
 """The order and the safety checks of compact, defragment and disarm."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The heuristics that recognize and mask secrets."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Member states, derived from the status responses of all members."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.console.member_state import StatusReport, member_states, member_states_at

@@ -1,7 +1,5 @@
 """The Overview screen's member table."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.client.operations.maintenance import Alarm, AlarmType

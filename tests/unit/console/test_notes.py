@@ -1,7 +1,5 @@
 """The record of revision times and member roles."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

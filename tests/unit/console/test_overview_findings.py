@@ -1,7 +1,5 @@
 """The doctor's findings, updated with the members' latest status."""
 
-from __future__ import annotations
-
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.doctor import judge
 from etcd_pinwheel.client.doctor.observations import EndpointFacts, Observations

@@ -1,7 +1,5 @@
 """The Overview screen's recent events."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Recording of revisions and roles while no page is open."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcd_pinwheel import AsyncClient

@@ -1,7 +1,5 @@
 """Sessions of users who log in with their etcd credentials."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The releases that instances run, and the sizes of canaries."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

@@ -1,7 +1,5 @@
 """Detection of secret settings, and their removal from messages."""
 
-from __future__ import annotations
-
 import pytest
 from pydantic import BaseModel, Field, SecretStr, field_validator
 

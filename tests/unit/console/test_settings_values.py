@@ -1,7 +1,5 @@
 """Parsing, changing, describing and validating settings."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Annotated, Literal
 

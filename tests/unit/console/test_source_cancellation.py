@@ -1,7 +1,5 @@
 """Stopping a source while its request fails."""
 
-from __future__ import annotations
-
 import asyncio
 
 from etcd_pinwheel.client.errors import EtcdError

@@ -1,7 +1,5 @@
 """Syntax checks and language detection for the code editor."""
 
-from __future__ import annotations
-
 import json
 import re
 import threading

@@ -1,7 +1,5 @@
 """The tree of keys, read one level at a time."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The access of users to a key range."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.client.keys import prefix_end

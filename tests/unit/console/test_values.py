@@ -1,7 +1,5 @@
 """Readable forms of stored values."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode
 

@@ -1,7 +1,5 @@
 """The client's side of a connection, without sockets; h2 plays the server."""
 
-from __future__ import annotations
-
 import struct
 from itertools import pairwise
 from typing import Any

@@ -1,7 +1,5 @@
 """Deadlines on a fake clock."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

@@ -1,7 +1,5 @@
 """The limits on floods and pings, without a connection."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import pytest

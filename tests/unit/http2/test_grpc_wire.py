@@ -1,7 +1,5 @@
 """gRPC's encodings, without a connection."""
 
-from __future__ import annotations
-
 import gzip
 import itertools
 import zlib

@@ -1,7 +1,5 @@
 """Decoding and caching header blocks."""
 
-from __future__ import annotations
-
 import contextlib
 
 import hpack

@@ -1,7 +1,5 @@
 """The order of frames under flow control, without a connection."""
 
-from __future__ import annotations
-
 import pytest
 from hyperframe.frame import DataFrame, Frame
 

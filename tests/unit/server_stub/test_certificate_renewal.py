@@ -1,7 +1,5 @@
 """Certificates that are renewed while the server runs: new connections get the new ones."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator

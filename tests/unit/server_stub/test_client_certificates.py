@@ -1,7 +1,5 @@
 """The admission of callers by common name, by host and by revocation list."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

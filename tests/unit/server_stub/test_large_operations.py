@@ -1,7 +1,5 @@
 """A large operation does not block other calls, and is atomic."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The limits for clients and other members that result from the flags."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Logs: one line each, in every output, from the chosen level up, in files of limited size."""
 
-from __future__ import annotations
-
 import json
 import logging
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Certificates that the server makes: made once, for this host, and readable by the owner only."""
 
-from __future__ import annotations
-
 import os
 import ssl
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The server checks the same ports before it starts as it opens later."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 from typing import Any

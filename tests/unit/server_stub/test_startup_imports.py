@@ -1,7 +1,5 @@
 """Modules that the server does not import at the start, because imports delay it."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Certificates that cannot be used are refused with the file that is wrong."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The shop's initial data and scripted history."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass

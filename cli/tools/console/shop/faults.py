@@ -1,7 +1,5 @@
 """Periodic member failures in the demo cluster."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The shop's simulated service instances."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from .....client.aio.client import AsyncClient

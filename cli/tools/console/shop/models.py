@@ -1,7 +1,5 @@
 """The shop's settings models, with labels, units and limits."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final, Literal
 

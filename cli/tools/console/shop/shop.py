@@ -1,7 +1,5 @@
 """The shop's workload: a scripted history followed by random activity."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Mapping

@@ -1,7 +1,5 @@
 """``pinwheel console`` as a process."""
 
-from __future__ import annotations
-
 import json
 import signal
 import stat

@@ -1,7 +1,5 @@
 """The sample shop of ``pinwheel console --demo``."""
 
-from __future__ import annotations
-
 import json
 import signal
 from collections import Counter

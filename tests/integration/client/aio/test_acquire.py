@@ -1,7 +1,5 @@
 """The ``threading.Lock`` interface of a lock: reacquiring it and sharing it."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from concurrent.futures import ThreadPoolExecutor

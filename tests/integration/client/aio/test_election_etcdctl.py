@@ -1,7 +1,5 @@
 """Elections and locks shared with etcdctl: both clients wait for each other."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

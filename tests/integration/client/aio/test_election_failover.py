@@ -3,8 +3,6 @@
 The killed member is the one that serves the client's streams.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any

@@ -4,8 +4,6 @@ Tests that cite an issue check a problem that other clients had with elections: 
 unless another repository is named.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

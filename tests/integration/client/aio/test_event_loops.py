@@ -1,7 +1,5 @@
 """An AsyncClient may outlive its event loop, and vice versa."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import subprocess

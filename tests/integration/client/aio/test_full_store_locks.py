@@ -1,7 +1,5 @@
 """Locks can be released in a store that is full."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import count
 from typing import Any

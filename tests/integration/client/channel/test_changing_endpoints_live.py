@@ -3,8 +3,6 @@
 The member is reached by two ways, so that one of them can be taken away.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable, Iterator

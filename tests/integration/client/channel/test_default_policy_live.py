@@ -1,7 +1,5 @@
 """The default policy's response to the alarms of a real etcd cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

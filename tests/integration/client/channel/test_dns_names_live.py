@@ -1,7 +1,5 @@
 """Endpoints that are DNS names."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -4,8 +4,6 @@ Ctrl-C can come anywhere, and a thread may fail to start: neither may leave a cl
 connect any more, or connections that are never closed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import weakref

@@ -3,8 +3,6 @@
 On real etcds as processes, and on the bundled server with three members in this process.
 """
 
-from __future__ import annotations
-
 import gc
 import threading
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Reconnection after outages, idle periods and certificate renewals, with both clients."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 import time

@@ -1,7 +1,5 @@
 """A program that runs out of file descriptors, or whose files are replaced while it runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

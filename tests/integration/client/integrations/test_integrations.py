@@ -1,7 +1,5 @@
 """Settings for pydantic-settings and dynaconf."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A client with a password on real clusters: restarts, elections, learners, and signed tokens."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 RateLimitedLog about other clients are cited by number: etcd's own unless a repository is named.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any

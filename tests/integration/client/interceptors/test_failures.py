@@ -1,7 +1,5 @@
 """Members that are gone, hung, restarted, or no etcd at all: typed errors, in time."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

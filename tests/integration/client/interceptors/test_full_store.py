@@ -1,7 +1,5 @@
 """A store that fills up under many writes: each caller is told the truth about its own."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any

@@ -1,7 +1,5 @@
 """Namespaces: the same operations for the keys with a prefix."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A cluster whose members learn of a new token one after the other, as etcd's do since 3.5.16."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

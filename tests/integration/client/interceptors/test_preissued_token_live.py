@@ -1,7 +1,5 @@
 """Clients with a pre-issued token, against an etcd that signs its tokens."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any

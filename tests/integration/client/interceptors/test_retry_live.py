@@ -1,7 +1,5 @@
 """Exactly-once writes against real servers."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

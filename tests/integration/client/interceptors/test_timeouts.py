@@ -1,7 +1,5 @@
 """Infinite and invalid timeouts against real servers."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Clients of an etcd that requires a token for Status, as the newest releases do."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from typing import Any

@@ -1,7 +1,5 @@
 """Endpoint discovery from the member list and from a local DNS server, for both clients."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """Membership changes and leadership transfer, for both clients and both servers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """Every operation, with both clients on both servers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

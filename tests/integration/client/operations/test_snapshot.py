@@ -1,7 +1,5 @@
 """Snapshots of real servers are complete and verified, or leave no file."""
 
-from __future__ import annotations
-
 import os
 import stat
 import subprocess

@@ -1,7 +1,5 @@
 """Users, roles and permissions through both clients, on both servers."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Iterator
 from typing import Any

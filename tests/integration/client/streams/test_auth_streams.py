@@ -1,7 +1,5 @@
 """Watches, leases and snapshots of a client with a password, on an etcd with authentication."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path

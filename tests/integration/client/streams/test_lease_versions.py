@@ -1,7 +1,5 @@
 """Leases on etcd versions that have no test binary. A fake server emulates their behavior."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

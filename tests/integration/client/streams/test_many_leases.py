@@ -1,7 +1,5 @@
 """More leases than one keep-alive stream can renew through a distant follower."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Watch progress for users who may not call Status, which some etcd versions restrict to root."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from typing import Any

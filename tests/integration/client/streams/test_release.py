@@ -1,7 +1,5 @@
 """Closing a client releases its locks and leases on the server."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

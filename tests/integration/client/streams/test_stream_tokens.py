@@ -3,8 +3,6 @@
 etcd 3.5 does not check the token of a keep-alive stream; later versions do.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor

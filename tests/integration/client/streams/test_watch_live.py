@@ -4,8 +4,6 @@ Tests that cite an issue check a problem that other clients had with watches:
 python-etcd3's unless another repository is named.
 """
 
-from __future__ import annotations
-
 import select
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Signal handlers that interrupt calls to real servers."""
 
-from __future__ import annotations
-
 import os
 import random
 import signal

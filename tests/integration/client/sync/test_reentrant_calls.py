@@ -1,7 +1,5 @@
 """Re-entrant calls, which Python makes on a thread that is already inside the client."""
 
-from __future__ import annotations
-
 import logging
 import subprocess
 import sys

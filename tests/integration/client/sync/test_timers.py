@@ -1,7 +1,5 @@
 """Timers of the blocking client."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

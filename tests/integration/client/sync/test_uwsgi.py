@@ -1,7 +1,5 @@
 """Running under uWSGI, which forks in C after import and may disable threads."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Metrics and traces of both clients, with real members that are killed."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

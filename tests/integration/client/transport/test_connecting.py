@@ -1,7 +1,5 @@
 """Connecting to real servers over the built-in HTTP/2 transport."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

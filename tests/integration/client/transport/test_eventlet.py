@@ -1,7 +1,5 @@
 """Under eventlet the built-in HTTP/2 transport works, and grpcio is rejected immediately."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

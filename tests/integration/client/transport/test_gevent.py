@@ -1,7 +1,5 @@
 """The client works under gevent. grpcio requires init_gevent(), and the error says so."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The client against the oldest supported etcd release: Debian's etcd 3.4."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Proxies between the client and etcd: Debian's nginx and haproxy, and an HTTP CONNECT proxy."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 from base64 import b64decode

@@ -8,8 +8,6 @@ Rule 1 of the error handler depends on this: a request that a server may have ap
 classified as unsent.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Proxies with a small or empty HPACK table, as Envoy allows. Node's nghttp2 enforces the limit."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Each endpoint uses its own TLS server name, even after a failover (etcd#11180)."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from pathlib import Path

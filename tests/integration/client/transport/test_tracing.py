@@ -3,8 +3,6 @@
 Instrumentation is process-wide, so each test runs a separate process.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

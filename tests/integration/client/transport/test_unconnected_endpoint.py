@@ -1,7 +1,5 @@
 """A snapshot from an endpoint that has no connection yet."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """``GET /version`` over each kind of connection."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

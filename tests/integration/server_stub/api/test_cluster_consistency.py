@@ -1,7 +1,5 @@
 """Consistency guarantees of a cluster: three simulated members under partitions."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A member started with only the variables that ``etcdctl member add`` prints."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Sequence

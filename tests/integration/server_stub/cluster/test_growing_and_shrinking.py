@@ -1,7 +1,5 @@
 """Adding, promoting and losing members, with the options for automatic promotion."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Snapshots saved by the client and by etcdctl, restored into new clusters."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Members that refuse to start: exit code 1, and a line with the reason."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Iterator

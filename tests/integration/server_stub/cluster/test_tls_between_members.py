@@ -1,7 +1,5 @@
 """A cluster with TLS between its members, set with etcd's flags."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

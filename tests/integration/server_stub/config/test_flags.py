@@ -1,7 +1,5 @@
 """The server recognizes every flag and feature gate of real etcd releases."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A server starts despite the ``ETCD_*`` variables of a Kubernetes service named etcd."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Other clients than grpcio: grpc-go in etcdctl, nghttp2 in Node and curl."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from typing import Any

@@ -1,7 +1,5 @@
 """Shutdown: clients are notified, running calls finish, connections are closed."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Hostile clients cost limited work and memory, are logged once, and are disconnected."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncGenerator, Callable

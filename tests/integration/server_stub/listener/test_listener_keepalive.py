@@ -1,7 +1,5 @@
 """The server disconnects a grpcio client that pings too often."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """However a program ends, no process or directory of its members is left."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

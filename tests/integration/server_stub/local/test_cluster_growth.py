@@ -1,7 +1,5 @@
 """Adding and promoting members: in one process, in several, and with a real etcd."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 

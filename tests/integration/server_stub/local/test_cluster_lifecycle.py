@@ -1,7 +1,5 @@
 """Starting, killing and restarting: in one process, in several, and with a real etcd."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

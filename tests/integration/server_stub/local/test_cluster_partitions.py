@@ -1,7 +1,5 @@
 """Partitions between members: in one process, in several, and with a real etcd."""
 
-from __future__ import annotations
-
 import sys
 import time
 from pathlib import Path

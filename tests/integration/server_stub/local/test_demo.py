@@ -1,7 +1,5 @@
 """The demo succeeds, and its output fits 80 columns."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Local members: start, stop, restart, errors, ports and cleaning up."""
 
-from __future__ import annotations
-
 import pickle
 import signal
 import socket

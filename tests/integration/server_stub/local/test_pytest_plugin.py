@@ -1,7 +1,5 @@
 """The pytest plugin's fixtures, in a separate run of pytest."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """A member on a full disk logs that, with the file that has no room, and stops."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """kill -9 at any moment: nothing acknowledged is lost, and nothing is half applied."""
 
-from __future__ import annotations
-
 import random
 import re
 import threading

@@ -1,7 +1,5 @@
 """A member's memory use while it receives large values, and when it starts with them."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

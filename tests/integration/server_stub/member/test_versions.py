@@ -1,7 +1,5 @@
 """Downgrades and upgrades of a cluster of real processes."""
 
-from __future__ import annotations
-
 import json
 import urllib.request
 

@@ -1,7 +1,5 @@
 """Messages between members over real sockets: order, batches, limits, loss and reconnecting."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

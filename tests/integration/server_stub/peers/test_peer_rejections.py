@@ -1,7 +1,5 @@
 """Callers of the peer port that are not members, and servers that are none: one line in the log."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from contextlib import AsyncExitStack, suppress

@@ -1,7 +1,5 @@
 """Requests between members: responses, rejections, timeouts and lost connections."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Snapshots between members arrive complete or fail, within a limited time."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from dataclasses import replace

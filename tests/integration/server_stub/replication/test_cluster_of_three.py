@@ -1,7 +1,5 @@
 """Three simulated members: what a cluster survives, and how members catch up."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

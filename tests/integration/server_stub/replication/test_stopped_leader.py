@@ -4,8 +4,6 @@ It believes that no time has passed: that it leads, that its reads are up to dat
 once, that every lease has run out (etcd issues 12528, 15247, 20418, 21417).
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 

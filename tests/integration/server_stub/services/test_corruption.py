@@ -1,7 +1,5 @@
 """Corruption checks in a cluster of real processes."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel import AlarmType, Client

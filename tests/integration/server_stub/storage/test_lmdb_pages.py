@@ -1,7 +1,5 @@
 """Damaged LMDB pages never abort the process."""
 
-from __future__ import annotations
-
 import os
 from multiprocessing import get_context
 from pathlib import Path

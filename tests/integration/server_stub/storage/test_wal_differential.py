@@ -1,7 +1,5 @@
 """The log's format against a real etcd: each reads the other's log."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

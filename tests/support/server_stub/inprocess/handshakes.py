@@ -1,7 +1,5 @@
 """In-memory TLS handshakes, and client contexts for them."""
 
-from __future__ import annotations
-
 import ssl
 from pathlib import Path
 

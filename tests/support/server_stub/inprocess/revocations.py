@@ -1,7 +1,5 @@
 """Certificate revocation lists."""
 
-from __future__ import annotations
-
 import datetime
 
 from cryptography import x509

@@ -1,7 +1,5 @@
 """A served member with users, whose calls carry a token."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A member in this process whose services are called directly, without a socket."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator
 from pathlib import Path

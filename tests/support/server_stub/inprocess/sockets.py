@@ -1,7 +1,5 @@
 """Client sockets, and a check that every socket was closed."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import socket

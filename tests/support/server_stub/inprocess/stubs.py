@@ -1,7 +1,5 @@
 """grpcio's client for some methods of etcd."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from etcd_pinwheel.protos import rpcs

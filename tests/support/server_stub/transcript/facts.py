@@ -1,7 +1,5 @@
 """The facts that transcripts can assert: about a member, a member's progress, and messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """One member as tests drive it: a core, its disk and its applied state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Members and the messages between them, with the invariants of the whole cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The notation of messages in transcripts."""
 
-from __future__ import annotations
-
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.raft.messages import Message
 

@@ -23,8 +23,6 @@ expected to be refused ends in ``! reason`` (a part of it). Expectations have a 
     1>2: app(3+1) heartbeat             messages from 1 to 2; - is none, see notation.shown
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

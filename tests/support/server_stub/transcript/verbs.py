@@ -1,7 +1,5 @@
 """The steps of transcripts."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, fields

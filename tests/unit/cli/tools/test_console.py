@@ -1,7 +1,5 @@
 """Flag validation and startup errors of ``pinwheel console``."""
 
-from __future__ import annotations
-
 import socket
 import sys
 

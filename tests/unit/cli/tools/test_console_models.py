@@ -1,7 +1,5 @@
 """The ``--model`` flag of ``pinwheel console``."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

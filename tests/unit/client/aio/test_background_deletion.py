@@ -1,7 +1,5 @@
 """Background deletion of a claim's key when its lease stays alive and the first attempt fails."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Observers get each leader of an election once, in order."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The queue of a lock: which claim holds, what each waits for, and that writes are idempotent."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Under any interleaving, candidates lead one at a time in order of arrival."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter

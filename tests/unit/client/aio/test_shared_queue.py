@@ -1,7 +1,5 @@
 """Shared locks and semaphores, step by step on a fake store."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

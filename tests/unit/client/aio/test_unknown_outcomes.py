@@ -1,7 +1,5 @@
 """The error of a claim's write when an early attempt may have been applied."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Pre-issued tokens, and the functions that return them."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from concurrent.futures import ThreadPoolExecutor

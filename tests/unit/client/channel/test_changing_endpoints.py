@@ -1,7 +1,5 @@
 """Endpoints that change while calls and streams are on them: the driver, in a runtime made up."""
 
-from __future__ import annotations
-
 import weakref
 from random import Random
 from typing import Any

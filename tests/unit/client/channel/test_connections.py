@@ -1,7 +1,5 @@
 """The connection pool drives the balancer: events in, actions executed, picks reported."""
 
-from __future__ import annotations
-
 import threading
 import weakref
 from typing import Any

@@ -1,7 +1,5 @@
 """Endpoints without a scheme: TLS settings are never without effect, and no password is read."""
 
-from __future__ import annotations
-
 import copy
 import warnings
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """The requests of a probe and the evaluation of their responses, without sockets or a clock."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

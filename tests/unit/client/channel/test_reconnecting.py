@@ -1,7 +1,5 @@
 """Endpoints that fail and come back: when they are connected to again, on a clock of the test's."""
 
-from __future__ import annotations
-
 import math
 import weakref
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Reports of changes to endpoints, pins, health and streams, which are found by comparison."""
 
-from __future__ import annotations
-
 import threading
 from random import Random
 from typing import Any

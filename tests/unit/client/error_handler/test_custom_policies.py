@@ -1,7 +1,5 @@
 """Custom policies, given as objects or entry points, and their validation."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Mapping

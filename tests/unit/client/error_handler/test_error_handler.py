@@ -1,7 +1,5 @@
 """The error handler's decisions, as data."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -4,8 +4,6 @@
 that is idempotent and for one that is not.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

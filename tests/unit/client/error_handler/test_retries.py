@@ -1,7 +1,5 @@
 """Writes that are repeated because the caller asked for it, with a fake runtime and clock."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

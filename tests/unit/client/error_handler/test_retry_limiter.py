@@ -1,7 +1,5 @@
 """The limit on concurrent retries, as data and simulated with many calls."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

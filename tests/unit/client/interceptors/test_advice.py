@@ -1,7 +1,5 @@
 """Advice that an error adds to the server's text: that a write may have happened, and the fix."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """A call's stages, with a fake runtime and clock."""
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The outcome of a call with several attempts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Calls of a client with a password, with a fake runtime."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable, Generator

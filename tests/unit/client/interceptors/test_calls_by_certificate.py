@@ -1,7 +1,5 @@
 """Calls of a client that is known by its certificate, while users and roles change."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 The store is the bundled server's, in this process; the network is the test's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """The drivers, and what the methods that they make look like."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from random import Random

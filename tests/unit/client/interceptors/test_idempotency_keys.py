@@ -1,7 +1,5 @@
 """Allocation of the marker keys of exactly-once writes, with a fake clock."""
 
-from __future__ import annotations
-
 import math
 from random import Random
 

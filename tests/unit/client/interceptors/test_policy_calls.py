@@ -1,7 +1,5 @@
 """Calls under each of clientv3's policies, with a fake runtime and clock."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

@@ -1,7 +1,5 @@
 """Timeouts are as long as requested, and ``math.inf`` means no limit."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Endpoint discovery from the member list and from SRV records."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable
 from pathlib import Path

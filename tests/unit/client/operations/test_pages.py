@@ -1,7 +1,5 @@
 """Paginated reads, including reads from lagging members."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """An object that describes a request cannot be mistaken for its result."""
 
-from __future__ import annotations
-
 import gc
 import warnings
 from collections.abc import Callable

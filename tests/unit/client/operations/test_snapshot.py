@@ -1,7 +1,5 @@
 """Snapshots are complete and verified, or leave no file."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

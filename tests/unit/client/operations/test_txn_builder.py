@@ -1,7 +1,5 @@
 """The builders of conditions and transactions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

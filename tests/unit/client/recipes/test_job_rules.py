@@ -1,7 +1,5 @@
 """Job values, due times and retry rules."""
 
-from __future__ import annotations
-
 import json
 import math
 from datetime import UTC, date, datetime, timedelta, timezone

@@ -1,7 +1,5 @@
 """Period names of periodic tasks, across time zones and late machines."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 from zoneinfo import ZoneInfo

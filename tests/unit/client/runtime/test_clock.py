@@ -1,7 +1,5 @@
 """The choice of lease clock on each platform."""
 
-from __future__ import annotations
-
 import sys
 import time
 from types import SimpleNamespace

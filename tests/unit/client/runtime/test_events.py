@@ -1,7 +1,5 @@
 """Routing of log events to structlog or logging, depending on which is configured."""
 
-from __future__ import annotations
-
 import inspect
 import subprocess
 import sys

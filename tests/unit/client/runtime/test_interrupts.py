@@ -1,7 +1,5 @@
 """A signal handler that interrupts the main thread aborts one call and leaves no lock held."""
 
-from __future__ import annotations
-
 import faulthandler
 import signal
 import threading

@@ -1,7 +1,5 @@
 """Exceptions in callbacks are reported, and affect nothing else."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The rules of the keep-alive machine, with events from the test. No I/O, no clock."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """Many leases against a simulated etcd that handles each stream's renewals serially."""
 
-from __future__ import annotations
-
 from itertools import cycle
 from random import Random
 

@@ -1,7 +1,5 @@
 """A client releases its resources when a block exits and when the client is closed."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel import (

@@ -1,7 +1,5 @@
 """The reports of a stream's attempt to the balancer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from types import SimpleNamespace

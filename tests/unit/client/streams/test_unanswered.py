@@ -1,7 +1,5 @@
 """The error raised when a request on a stream times out."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Any

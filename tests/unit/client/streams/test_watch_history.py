@@ -1,7 +1,5 @@
 """Detection of lost history when a watch resumes on a lagging member. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Any

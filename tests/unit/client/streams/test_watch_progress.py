@@ -3,8 +3,6 @@
 A server responds only when every watch on the stream has caught up, and drops earlier requests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Any

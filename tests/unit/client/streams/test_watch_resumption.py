@@ -6,8 +6,6 @@ the header; only fragments split a revision; the created response comes first. T
 may break anywhere, which loses what was sent last, and is opened to a member that may lag.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 from random import Random

@@ -1,7 +1,5 @@
 """Watches whose stream's token is rejected. No I/O, no clock."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Any

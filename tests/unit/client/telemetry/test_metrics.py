@@ -1,7 +1,5 @@
 """Prometheus metrics, without a server."""
 
-from __future__ import annotations
-
 import gc
 import weakref
 from typing import Any

@@ -1,7 +1,5 @@
 """The record of a call, with a fake runtime and clock."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

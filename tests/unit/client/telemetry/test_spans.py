@@ -1,7 +1,5 @@
 """The spans of calls, without a server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextvars import copy_context
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Loading of real-world PEM files: usable ones are accepted, and errors name the bad file."""
 
-from __future__ import annotations
-
 import base64
 import os
 import ssl

@@ -1,7 +1,5 @@
 """grpcio channel setup and the translation of connectivity states."""
 
-from __future__ import annotations
-
 import grpc
 import pytest
 

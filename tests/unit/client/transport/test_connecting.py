@@ -1,7 +1,5 @@
 """Address ordering, keepalive and transport selection."""
 
-from __future__ import annotations
-
 import math
 import select
 import socket

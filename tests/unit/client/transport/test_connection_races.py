@@ -1,7 +1,5 @@
 """Race conditions in the life cycle of a connection."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import socket

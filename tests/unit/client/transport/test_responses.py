@@ -1,7 +1,5 @@
 """Handling of every kind of server response, rule by rule from gRPC's PROTOCOL-HTTP2."""
 
-from __future__ import annotations
-
 import gzip
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Deferred writes on a connection that is shared between threads."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

@@ -1,7 +1,5 @@
 """The checks and rewrites of the Auth service before it proposes an entry."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

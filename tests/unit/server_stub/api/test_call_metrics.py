@@ -1,7 +1,5 @@
 """Call metrics take a limited amount of memory."""
 
-from __future__ import annotations
-
 from etcd_pinwheel.server_stub.api.call import MAX_VERSIONS, OTHER_VERSION, Counts
 
 

@@ -1,7 +1,5 @@
 """Users and roles that change while a call is served."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any

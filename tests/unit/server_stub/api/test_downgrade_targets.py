@@ -1,7 +1,5 @@
 """Downgrades that would stop the etcd members of a cluster."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from unittest.mock import AsyncMock, Mock
 

@@ -1,7 +1,5 @@
 """The JSON gateway over methods that wait, refuse and fail as a test wants."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

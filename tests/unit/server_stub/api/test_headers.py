@@ -1,7 +1,5 @@
 """A response's header has the revision of its entry, whatever was applied since."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

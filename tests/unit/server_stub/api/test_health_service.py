@@ -1,7 +1,5 @@
 """The gRPC service for health checks during a defragmentation."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from types import SimpleNamespace

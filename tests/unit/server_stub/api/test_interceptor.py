@@ -1,7 +1,5 @@
 """The guard of all services: what learners serve, and what requires a leader."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Latencies are counted as Prometheus expects histograms."""
 
-from __future__ import annotations
-
 from etcd_pinwheel.server_stub.latencies import DISK_BOUNDS_SECONDS, Latencies
 
 

@@ -1,7 +1,5 @@
 """The Lease service of a simulated member."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

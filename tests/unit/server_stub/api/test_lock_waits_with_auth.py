@@ -1,7 +1,5 @@
 """Waiting for a lock while authentication is on: users change, and tokens expire."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Maintenance, Cluster, Auth, health and HTTP over a member in this process."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """``/livez`` and ``/readyz`` over a member in this process."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Checks of requests before they are proposed: tables of requests and refusals."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Metrics that come from files of Linux, where a sandbox may have less in them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

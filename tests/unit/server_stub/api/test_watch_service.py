@@ -1,7 +1,5 @@
 """The Watch service over a member in this process."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

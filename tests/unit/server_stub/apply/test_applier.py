@@ -1,7 +1,5 @@
 """The applier: sequences of requests as data, checks, and replay after a crash."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Numbers at the limits of the wire format: every entry in the log must be applicable."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 from typing import Any

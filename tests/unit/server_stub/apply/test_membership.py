@@ -1,7 +1,5 @@
 """Membership changes as all members apply them: etcd's checks, in etcd's order."""
 
-from __future__ import annotations
-
 import json
 import random
 from dataclasses import replace

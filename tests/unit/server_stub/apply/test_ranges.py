@@ -1,7 +1,5 @@
 """Range requests: limits, filters, sorting, and etcd's quirks that clients may rely on."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

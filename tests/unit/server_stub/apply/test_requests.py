@@ -1,7 +1,5 @@
 """The requests in entries, as each release writes them."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest

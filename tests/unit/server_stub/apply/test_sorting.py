@@ -1,7 +1,5 @@
 """Sorting in slices gives the same result as ``sorted``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

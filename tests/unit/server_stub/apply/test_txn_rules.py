@@ -1,7 +1,5 @@
 """The branch that a transaction takes, and its rejection, as tables on a plain state."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The effect of unusual auth entries, under etcd's rules and under the legacy rules."""
 
-from __future__ import annotations
-
 import bcrypt
 import pytest
 

@@ -1,7 +1,5 @@
 """JSON web tokens: every method, and keys as people give them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

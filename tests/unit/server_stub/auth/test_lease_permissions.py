@@ -1,7 +1,5 @@
 """Using a lease requires permission for each of its keys, however many there are."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import authpb

@@ -1,7 +1,5 @@
 """The coverage of a set of ranges, compared with an exhaustive search."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from hypothesis import given

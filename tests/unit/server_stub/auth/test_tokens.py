@@ -1,7 +1,5 @@
 """Login state, with a fake clock."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.server_stub.auth.tokens import SimpleTokens, new_prefix

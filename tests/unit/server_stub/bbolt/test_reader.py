@@ -1,7 +1,5 @@
 """Damaged files are refused with what is wrong, and where."""
 
-from __future__ import annotations
-
 import re
 import struct
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A written file can be read, and has the form that bbolt relies on when it changes a file."""
 
-from __future__ import annotations
-
 import struct
 import tracemalloc
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Ids as etcd computes them, members as etcd stores them."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

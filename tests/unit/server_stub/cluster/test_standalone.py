@@ -1,7 +1,5 @@
 """Going on alone: what is kept, what is given up, and who is left."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

@@ -1,7 +1,5 @@
 """``--cipher-suites`` takes the standard's names, and never fails later than the flag is read."""
 
-from __future__ import annotations
-
 import ssl
 
 import pytest

@@ -1,7 +1,5 @@
 """``--config-file``: the same settings as from flags, or a message that names the place."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

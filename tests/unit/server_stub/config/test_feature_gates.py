@@ -1,7 +1,5 @@
 """``--feature-gates``: every gate of etcd 3.7 does what it says, or the log says why not."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Values of flags are accepted and refused as by Go and etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

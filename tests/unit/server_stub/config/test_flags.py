@@ -1,7 +1,5 @@
 """The command line and the environment: etcd's flags, none ignored silently."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

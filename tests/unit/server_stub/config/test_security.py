@@ -1,7 +1,5 @@
 """TLS flags that go together, on the client port and on the peer port."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Leases do not expire while the server cannot answer."""
 
-from __future__ import annotations
-
 from etcd_pinwheel.server_stub.lease.clock import COUNTED_HEARTBEATS, LeaseClock
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from tests.support.virtual_time import ManualClock

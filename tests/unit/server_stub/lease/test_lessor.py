@@ -1,7 +1,5 @@
 """The lessor, with explicit times."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable
 from math import inf

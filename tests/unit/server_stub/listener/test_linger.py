@@ -1,7 +1,5 @@
 """Closing a connection that the client may have closed already."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

@@ -1,7 +1,5 @@
 """gRPC calls of all four kinds, made with grpcio and with raw frames."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -1,7 +1,5 @@
 """Flow control: a slow side slows down the other side, and no other stream."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Random input: the state machine answers or raises ConnectionFailed, and stays bounded."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

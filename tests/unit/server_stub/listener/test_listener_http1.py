@@ -1,7 +1,5 @@
 """Plain HTTP on the same port, over HTTP/1.1 and HTTP/2."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

@@ -1,7 +1,5 @@
 """The rules of HTTP/2: what clients may and may not send."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from typing import Any

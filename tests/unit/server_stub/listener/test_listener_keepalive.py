@@ -1,7 +1,5 @@
 """Keep-alive pings of the client and of the server."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from types import SimpleNamespace

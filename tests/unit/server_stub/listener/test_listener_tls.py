@@ -1,7 +1,5 @@
 """The client port with TLS; ALPN selects the protocol."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parsing the headers of requests, valid and malformed."""
 
-from __future__ import annotations
-
 from itertools import product
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The calls that are logged, and their trace contexts."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection
 from typing import Any

@@ -1,7 +1,5 @@
 """The faults that a proxy injects; it never loses bytes."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterator

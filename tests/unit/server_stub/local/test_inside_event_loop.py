@@ -1,7 +1,5 @@
 """Local clusters in a thread that runs an event loop, as notebooks and Playwright have it."""
 
-from __future__ import annotations
-
 import threading
 
 from etcd_pinwheel.server_stub.local import LocalCluster

@@ -1,7 +1,5 @@
 """Blocking links between members, and identifying callers."""
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

@@ -1,7 +1,5 @@
 """The number of times that a start reads the log."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The first start of a member: it founds a cluster, joins one, or is refused."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing, nullcontext
 from dataclasses import replace

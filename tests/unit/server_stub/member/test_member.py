@@ -1,7 +1,5 @@
 """A member: group commit, restart, crash, failure, and background tasks."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import threading

@@ -1,7 +1,5 @@
 """The small decisions of a member: request ids, retention."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.server_stub.member.auto_compaction import (

@@ -1,7 +1,5 @@
 """The attributes that a member publishes at its start, and the handling of a rejection."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable
 from typing import Any

@@ -1,7 +1,5 @@
 """Restoring snapshots: what is kept, what is new, and what cannot be restored."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import shutil

@@ -1,7 +1,5 @@
 """The cluster's version while its members change theirs."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Revisions and ids at the limits of the wire format: the store answers or refuses."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

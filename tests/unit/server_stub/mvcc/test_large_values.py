@@ -1,7 +1,5 @@
 """Operations that must not read many large values at once. A value may be as large as a request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Long operations in slices: what others see of the store in between."""
 
-from __future__ import annotations
-
 from random import Random
 from unittest.mock import Mock
 

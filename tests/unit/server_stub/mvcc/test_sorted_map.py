@@ -1,7 +1,5 @@
 """The sorted mapping behaves as a dictionary that is sorted whenever it is read."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """A server that is not a member yet gets the list of members."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket

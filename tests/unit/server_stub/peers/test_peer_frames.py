@@ -1,7 +1,5 @@
 """The two formats of streams, as bytes."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """TLS between members: both need a certificate, and wrong ones are refused."""
 
-from __future__ import annotations
-
 import ssl
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Encoding messages: no field lost, entries serialized once, wrong senders refused."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Configuration changes: scenarios as data, and invariants after any sequence of changes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The in-memory log, against its invariants and a naive model."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

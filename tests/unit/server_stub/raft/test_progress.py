@@ -1,7 +1,5 @@
 """The effect of a member's responses on its progress, and the window of pending appends."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

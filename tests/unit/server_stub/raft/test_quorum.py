@@ -1,7 +1,5 @@
 """Majorities and joint majorities: tables of cases, and general properties."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

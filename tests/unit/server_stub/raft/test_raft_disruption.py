@@ -1,7 +1,5 @@
 """When a leader steps down, and how returning members are kept from disrupting it."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import raftpb

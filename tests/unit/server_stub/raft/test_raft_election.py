@@ -1,7 +1,5 @@
 """Elections: who wins, who may not campaign, and who may not vote."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

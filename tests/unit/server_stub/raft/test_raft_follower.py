@@ -1,7 +1,5 @@
 """Replication at a follower: matching entries, its responses, and lost logs."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

@@ -1,7 +1,5 @@
 """Membership changes: when one may be proposed, and its effect on leaders and replication."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import raftpb

@@ -1,7 +1,5 @@
 """Proposals: forwarded, dropped, limited, and returned for applying once committed."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Read index: answered after a quorum has confirmed that the leader still leads."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import raftpb

@@ -1,7 +1,5 @@
 """Replication at the leader: commits, probing, the window, and invalid messages."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import raftpb

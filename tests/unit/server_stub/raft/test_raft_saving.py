@@ -1,7 +1,5 @@
 """Saves: their contents, and the messages that wait for them."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import raftpb

@@ -1,7 +1,5 @@
 """Snapshots: when one is sent, when replication resumes, and how a follower installs it."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import raftpb

@@ -1,7 +1,5 @@
 """Leadership transfer: its target, its time limit, and proposals during it."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcd_pinwheel.protos import raftpb

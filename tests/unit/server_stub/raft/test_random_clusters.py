@@ -7,8 +7,6 @@ every step. In the end, without faults, all members must agree.
 Unlike the simulator in ``tests/support/raft_simulator``, this has no stores, files or clocks.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from random import Random
 

@@ -1,7 +1,5 @@
 """Scenarios of clusters of cores: see transcript.script for the language."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The driver of Raft: what waits for the disk, what does not, and how it fails."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

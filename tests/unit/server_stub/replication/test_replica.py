@@ -1,7 +1,5 @@
 """A replica: how the log changes Raft and the state, and when the log is compacted."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

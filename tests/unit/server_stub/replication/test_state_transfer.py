@@ -1,7 +1,5 @@
 """States received from other members: what happens to their files."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

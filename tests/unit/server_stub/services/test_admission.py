@@ -1,7 +1,5 @@
 """When a change of the membership may be proposed: etcd's rules, as tables."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

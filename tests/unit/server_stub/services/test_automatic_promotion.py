@@ -1,7 +1,5 @@
 """A leader's view of its members, and their promotion."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any

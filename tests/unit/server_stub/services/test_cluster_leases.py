@@ -1,7 +1,5 @@
 """Leases in a cluster: any member accepts requests, but only the leader renews and revokes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """A store that a disk has changed is found, and who has it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 

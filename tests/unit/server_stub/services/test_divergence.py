@@ -1,7 +1,5 @@
 """A member fences itself only on proof that a quorum contradicts it."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

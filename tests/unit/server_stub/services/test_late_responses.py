@@ -1,7 +1,5 @@
 """A leader's decisions about members with late responses, with a real Raft."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Leadership: when it begins and ends, how it is proved, and streams that require a leader."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from typing import Any

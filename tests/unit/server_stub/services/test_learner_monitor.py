@@ -1,7 +1,5 @@
 """Automatic promotion: decisions about a cluster, with a clock of the test."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

@@ -1,7 +1,5 @@
 """The TTLs that clients were given hold, whichever member leads next."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable

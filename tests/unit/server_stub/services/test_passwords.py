@@ -1,7 +1,5 @@
 """Hashing passwords: limits, and nothing to learn from how long it takes."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Iterator

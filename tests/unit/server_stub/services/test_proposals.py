@@ -1,7 +1,5 @@
 """Proposals: when Raft gets them, and what their callers get."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

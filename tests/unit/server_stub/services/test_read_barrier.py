@@ -1,7 +1,5 @@
 """Callers that wait for a read index share one question."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

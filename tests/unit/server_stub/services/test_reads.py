@@ -1,7 +1,5 @@
 """Linearizable reads: the readers that a response releases."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

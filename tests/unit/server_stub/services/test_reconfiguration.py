@@ -1,7 +1,5 @@
 """Changes of the membership, with members that are plain objects."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The data directory: created, locked, and refused with its path if it is not ours."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A store keeps all it has on its way to etcd's format and back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Large entries are read from the log's files without a difference."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

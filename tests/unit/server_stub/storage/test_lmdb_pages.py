@@ -1,7 +1,5 @@
 """Damaged pages are found before LMDB can abort the process."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Snapshot files: complete or absent, with etcd's names and format."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

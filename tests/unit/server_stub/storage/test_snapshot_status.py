@@ -1,7 +1,5 @@
 """The output of ``snapshot status`` for damaged files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The log as its owner uses it: save, open, cut, snapshots, release."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

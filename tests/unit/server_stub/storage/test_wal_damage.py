@@ -1,7 +1,5 @@
 """A torn tail is truncated; other damage is an error. No member starts on wrong data."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 

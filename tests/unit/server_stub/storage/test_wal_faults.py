@@ -1,7 +1,5 @@
 """A failing disk: the log stops permanently, and acknowledged data is kept."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A log that continues after a snapshot of another member, and crashes during that."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Record framing: byte for byte as in etcd, and every other input is refused."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

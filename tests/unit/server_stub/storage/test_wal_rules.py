@@ -1,7 +1,5 @@
 """A log that breaks Raft's rules is refused, even if all checksums are right."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

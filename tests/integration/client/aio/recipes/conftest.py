@@ -1,7 +1,5 @@
 """Fixtures for the recipe tests: a second server for mirrors, and a fixed date."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Barriers, queues, semaphores, shared locks and parties of both clients."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Delays, retries and failed jobs, with both clients and both servers."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Mirrors into another cluster, of both clients, between the two servers, and under faults."""
 
-from __future__ import annotations
-
 import random
 import shutil
 import threading

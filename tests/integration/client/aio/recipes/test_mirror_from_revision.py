@@ -1,7 +1,5 @@
 """Mirrors that begin with a revision of the source, not with all of its keys."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

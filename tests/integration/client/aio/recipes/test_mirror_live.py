@@ -1,7 +1,5 @@
 """Mirrors of both clients, against both servers and under faults."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from contextlib import AbstractContextManager

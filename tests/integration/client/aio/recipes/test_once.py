@@ -1,7 +1,5 @@
 """Tasks that run once per period across several machines."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any

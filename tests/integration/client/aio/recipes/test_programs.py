@@ -1,7 +1,5 @@
 """The scripts in examples/recipes, run the way users run them."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

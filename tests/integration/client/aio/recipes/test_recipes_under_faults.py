@@ -1,7 +1,5 @@
 """Recipes under cancellation, badly timed closes and data written by other clients."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

@@ -1,7 +1,5 @@
 """Service registration and discovery. Cited issues are bugs reported in other projects."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

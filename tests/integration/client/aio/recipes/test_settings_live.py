@@ -1,7 +1,5 @@
 """Dynamic configuration. Cited issues are bugs reported in other projects."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """STM: isolation levels, and no lost updates under concurrent writers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any

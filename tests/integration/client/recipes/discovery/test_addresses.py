@@ -1,7 +1,5 @@
 """The addresses that instances register on real servers."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The service cache file across real server outages."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

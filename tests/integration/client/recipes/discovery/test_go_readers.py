@@ -3,8 +3,6 @@
 These tests require Go and etcd's Go sources (Debian: golang-go and golang-etcd-server-dev).
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

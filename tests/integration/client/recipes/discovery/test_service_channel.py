@@ -1,7 +1,5 @@
 """gRPC channels that follow live service instances."""
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Fairness when many clients update one key, on a simulated clock without sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """Workers on the bundled server's store, in virtual time; the test decides each request's fate."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """The background loop behind settings, watch caches, mirrors and presences, without I/O."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Settings files as users save them load correctly, or fail with a message that names the cause."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Releases, pointers, layers and values, without a server."""
 
-from __future__ import annotations
-
 import json
 import pickle
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """YAML 1.2 parsing, and warnings about values that YAML 1.1 parsers read differently."""
 
-from __future__ import annotations
-
 import json
 import logging
 from collections import OrderedDict

@@ -1,7 +1,5 @@
 """The addresses that instances register."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

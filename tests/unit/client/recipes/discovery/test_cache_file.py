@@ -1,7 +1,5 @@
 """The cache file of a service's instances, and its reconciliation with etcd."""
 
-from __future__ import annotations
-
 import json
 import os
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Instance layouts, checked against the examples that each framework publishes."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Liveness tracking of service instances, event by event, without a server."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

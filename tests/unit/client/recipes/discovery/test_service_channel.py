@@ -1,7 +1,5 @@
 """Targets and channel selection for gRPC calls to discovered instances."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import Counter

@@ -1,7 +1,5 @@
 """A mirror's writes, safety checks and lag, without a server."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The contents of a watch cache after reads and events, without a server."""
 
-from __future__ import annotations
-
 import json
 import math
 from dataclasses import dataclass
