@@ -35,7 +35,6 @@ from .api import (
     Health,
     Identity,
     LeaderFound,
-    Need,
     OpenCandidate,
     PickInfo,
     Probe,
@@ -49,12 +48,9 @@ from .api import (
     ResponseHeader,
     Safeguards,
     SetBalancerTimer,
-    Standing,
     StreamsChanged,
     TimerFired,
-    WakeAt,
     WakeCalls,
-    Woken,
 )
 
 if TYPE_CHECKING:
@@ -106,7 +102,6 @@ __all__ = [
     "HealthAwareOptions",
     "Identity",
     "LeaderFound",
-    "Need",
     "OpenCandidate",
     "PickInfo",
     "PinnedMulti",
@@ -123,10 +118,7 @@ __all__ = [
     "RoundRobin",
     "Safeguards",
     "SetBalancerTimer",
-    "Standing",
     "StreamsChanged",
     "TimerFired",
-    "WakeAt",
     "WakeCalls",
-    "Woken",
 ]

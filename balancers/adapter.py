@@ -1,4 +1,4 @@
-"""One interface for drivers: a balancer of the original interface, presented as request-aware."""
+"""One interface for drivers: a balancer of the basic interface, presented as request-aware."""
 
 from collections.abc import Sequence
 from typing import Any, Final, cast
@@ -92,7 +92,7 @@ def as_request_aware(balancer: Balancer) -> RequestAwareBalancer:
 
 
 class _Adapter:
-    """The request-aware methods of a balancer that knows only the original events and arguments."""
+    """The request-aware methods of a balancer that knows only the basic events and arguments."""
 
     safeguards = Safeguards()
 

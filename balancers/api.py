@@ -83,7 +83,6 @@ from .events import (
     StreamsChanged,
     TimerFired,
 )
-from .pickling import accepts_older_pickles
 
 __all__ = [
     "Action",
@@ -114,7 +113,6 @@ __all__ = [
     "Identity",
     "LeaderFound",
     "MonotonicReads",
-    "Need",
     "OpenCandidate",
     "PickInfo",
     "Probe",
@@ -128,16 +126,12 @@ __all__ = [
     "ResponseHeader",
     "Safeguards",
     "SetBalancerTimer",
-    "Standing",
     "StreamsChanged",
     "TimerFired",
-    "WakeAt",
     "WakeCalls",
-    "Woken",
 ]
 
 
-@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class EndpointStatus:
     """Snapshot of a balancer's view of one endpoint, for display and metrics only."""
@@ -291,10 +285,3 @@ class RequestAwareBalancer(Balancer, Protocol):
             The actions for the driver to execute, in order.
         """
         ...
-
-
-# Former names, which applications and pickles still use
-Need: TypeAlias = Consistency
-Standing: TypeAlias = EndpointStatus
-WakeAt: TypeAlias = SetBalancerTimer
-Woken: TypeAlias = TimerFired

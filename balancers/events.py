@@ -11,10 +11,8 @@ from .descriptions import (
     Identity,
     PickInfo,
 )
-from .pickling import accepts_older_pickles
 
 
-@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class EndpointsChanged:
     """Event: the list of endpoints was set or replaced. This is always the first event.
@@ -36,7 +34,6 @@ class EndpointsChanged:
     zone: str | None = field(default=None, repr=False)
 
 
-@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class Connected:
     """Event: a connection is ready for calls.

@@ -27,8 +27,6 @@ if TYPE_CHECKING:
 class SimulationError(RuntimeError):
     """A simulation that cannot finish, or an operation that cannot be simulated."""
 
-    __module__ = "etcd_pinwheel.environment"  # so that 1.0.0 can unpickle it
-
 
 class Environment:
     """The real machine. A simulation has an instance of a subclass for each of its processes."""

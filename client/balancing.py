@@ -8,7 +8,7 @@ point in the group ``etcd_pinwheel.balancers``. See docs/load-balancing/custom.m
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random
-from typing import Any, Final, Protocol, TypeAlias, cast
+from typing import Any, Final, Protocol, cast
 
 from tenacity.wait import wait_base
 
@@ -21,10 +21,8 @@ from .error_handler.decision import (
     ROUND_ROBIN_TABLE,
     ErrorTable,
     Idempotency,
-    Kind,
     RetryDecision,
     Row,
-    Verdict,
 )
 from .error_handler.health_aware import HEALTH_AWARE_TABLE
 from .error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
@@ -42,16 +40,12 @@ __all__ = [
     "Cause",
     "ErrorTable",
     "FailoverPace",
-    "Generation",
     "Idempotency",
-    "Kind",
     "NoBackoff",
     "QuorumBackoff",
     "RetryDecision",
     "RetryRule",
     "Row",
-    "Verdict",
-    "generation",
     "policy_of",
 ]
 
@@ -242,9 +236,3 @@ def _import_policy(name: str) -> object:
     except Exception as error:  # importing runs the user's code
         problem = f"cannot import {name!r}: {type(error).__name__}: {error}"
         raise ConfigError("balancer", problem) from error
-
-
-Generation: TypeAlias = BalancingPolicy
-"""The former name of :class:`BalancingPolicy`."""
-generation: Final = policy_of
-"""The former name of :func:`policy_of`."""

@@ -16,7 +16,6 @@ from ipaddress import ip_address
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
-from ..balancers.pickling import accepts_older_pickles
 from ..base import environment, isolation
 from .arguments import is_text
 from .errors import ConfigError
@@ -26,7 +25,6 @@ from .paths import full_path, is_pem_text, socket_address
 DEFAULT_PORT: Final = 2379
 
 
-@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class Tls:
     """TLS settings for one endpoint.
@@ -72,7 +70,6 @@ class Tls:
         return repr_without_keys(self)
 
 
-@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class Endpoint:
     """The client address of one member.

@@ -3,7 +3,7 @@
 This policy does not model any release of etcd's client. Each field is written only by the module
 that defines it.
 
-- balancer.py is the public class, and legacy.py its bridge to the original interface.
+- balancer.py is the public class, and basic_bridge.py its bridge to the basic interface.
 - policy.py dispatches events, picks and outcomes to the following parts.
 - picker.py takes a busy client's routine picks and successes off the policy.
 - startup.py paces a new client's connections.

@@ -19,7 +19,7 @@ from ..api import (
     RequestAwareEvent,
     Safeguards,
 )
-from .legacy import LegacyBridge
+from .basic_bridge import BasicBridge
 from .options import HealthAwareOptions
 from .policy import Policy
 
@@ -37,10 +37,10 @@ class HealthAware(SharesWithDriver):
 
     def __init__(self, random: Random, options: HealthAwareOptions | None = None) -> None:
         self._options = options = options or HealthAwareOptions()
-        # Mangled, so that the attributes of existing subclasses cannot collide with them
+        # Mangled, so that the attributes of a subclass cannot collide with them
         self.__policy = policy = Policy(random, options, partial(_is_unchanged, self))
-        self.__bridge = LegacyBridge(self, policy)
-        self.__route: Policy | LegacyBridge = policy
+        self.__bridge = BasicBridge(self, policy)
+        self.__route: Policy | BasicBridge = policy
         """The receiver of requests: the bridge only if ``pick`` or ``done`` is overridden."""
         self._share_with_driver(policy.members.budget, policy.pickers.by_kind)
 
@@ -61,7 +61,7 @@ class HealthAware(SharesWithDriver):
         )
 
     def update_for(self, event: RequestAwareEvent, now: float) -> Sequence[RequestAwareAction]:
-        """Handle any event. Those of the original interface pass through :meth:`update`.
+        """Handle any event. Those of the basic interface pass through :meth:`update`.
 
         Args:
             event: The event to handle. Events for unknown endpoints are ignored.
@@ -143,7 +143,7 @@ class HealthAware(SharesWithDriver):
         """
         return self.__policy.standings(now)
 
-    # The original interface
+    # The basic interface
 
     def update(self, event: Event, now: float) -> Sequence[Action]:
         """Handle an event from the driver.

@@ -5,7 +5,7 @@ from dataclasses import dataclass, fields
 from math import isfinite
 from typing import Any, Final, get_args
 
-from ..api import MonotonicReads, Omitted
+from ..api import MonotonicReads
 
 # Latency
 
@@ -121,7 +121,6 @@ class HealthAwareOptions:
             after each failed probe.
         reprobe_max: Maximum of that backoff while the client makes calls, in seconds. An idle
             client backs off up to ``probe_interval``.
-        trial_within: Ignored. A member serves calls as soon as it reconnects.
         silence: Seconds for which a member with in-flight calls may send no response while other
             members do respond.
         eject_after: Number of consecutive failures that eject a member.
@@ -156,7 +155,6 @@ class HealthAwareOptions:
     probe_timeout: float = 1.0
     reprobe_first: float = 0.25
     reprobe_max: float = 2.0
-    trial_within: float = 2.0
     silence: float = 0.25
     eject_after: int = 2
     max_ejected_share: float = 0.5
@@ -187,11 +185,6 @@ class HealthAwareOptions:
             if name not in defaults or each is not defaults[name]
         }
 
-    def __setstate__(self, state: Mapping[str, Any]) -> None:
-        """Restore the omitted options, which version 1.0 pickled as :class:`.Omitted`."""
-        given = {name: each for name, each in state.items() if not isinstance(each, Omitted)}
-        vars(self).update(_DEFAULTS_BY_IDENTITY, **given)
-
     @classmethod
     def of(cls, options: Mapping[str, Any]) -> HealthAwareOptions:
         """Build the options from a mapping, such as the ``balancer_options`` setting.
@@ -206,6 +199,8 @@ class HealthAwareOptions:
         Raises:
             ValueError: An option is unknown or invalid. The message names it.
         """
+        # Stored settings files may have this key, which has no effect
+        options = {name: value for name, value in options.items() if name != "trial_within"}
         known = [option.name for option in fields(cls)]
         for name in options:
             if name not in known:

@@ -76,7 +76,7 @@ class Policy:
     # Events
 
     def update(self, event: Event, now: float) -> Sequence[Action]:
-        """Handle an event of the original interface."""
+        """Handle an event of the basic interface."""
         known, detector, leader = self.members.by_endpoint, self._detector, self._leader
         actions: list[Action] = []
         match event:

@@ -32,8 +32,6 @@ _TOML_TOKEN: Final = (
 class TooDeep(ValueError):
     """Data that is nested too deeply."""
 
-    __module__ = "etcd_pinwheel.nesting"  # so that 1.0.0 can unpickle it
-
     def __init__(self, limit: int = MAX_DEPTH) -> None:
         super().__init__(limit)
 

@@ -31,8 +31,6 @@ _KEY_MISMATCH_REASONS: Final = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE
 class PemError(ValueError):
     """An unusable PEM file. ``problem`` names the file, and never quotes its contents."""
 
-    __module__ = "etcd_pinwheel.pem_files"  # so that 1.0.0 can unpickle it
-
     def __init__(self, setting: str, problem: str) -> None:
         super().__init__(f"{setting}: {problem}")
         self.setting = setting

@@ -26,8 +26,6 @@ _PASTE_ARTIFACTS: Final = (
 class UndecodableText(ValueError):
     """Bytes that are invalid in their encoding. The message names the line, never its contents."""
 
-    __module__ = "etcd_pinwheel.text_files"  # so that 1.0.0 can unpickle it
-
 
 def read_limited(path: str | os.PathLike[str], max_bytes: int) -> bytes:
     """Read a file that should be small. Raises OSError, also if it exceeds the limit.

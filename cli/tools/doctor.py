@@ -154,7 +154,7 @@ def summary(findings: list[Finding], seen: Observations) -> str:
 
 def _endpoint_json(facts: EndpointFacts) -> dict[str, Any]:
     fields = asdict(facts) | {"other_scheme": facts.other_scheme}
-    fields["trouble"] = fields.pop("error")  # the field's released name
+    fields["trouble"] = fields.pop("error")  # the field's name in the JSON output
     return fields
 
 

@@ -7,12 +7,11 @@ import weakref
 from collections.abc import AsyncGenerator, Iterable, Mapping
 from functools import cached_property
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
+from typing import Any, NoReturn, Self, Unpack
 
 from google.protobuf.message import Message
 
 from ...base import environment, isolation
-from ...base.lazy import lazy_attributes
 from ...protos.etcdserverpb import LeaseRevokeRequest
 from ...protos.rpc import Rpc
 from ..arguments import Duration, seconds
@@ -31,18 +30,8 @@ from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import lazy
 from .drivers.core import AsyncCore
 from .drivers.runtime import AsyncRuntime
-from .kv import AsyncClientTxn as AsyncClientTxn
 from .namespace import AsyncNamespace
 from .release import CloseCall, ReleaseAll, Term, wait_for_terms
-
-# The service classes were released under this module's path
-if TYPE_CHECKING:
-    from .auth import AsyncAuth as AsyncAuth
-    from .maintenance import AsyncMaintenance as AsyncMaintenance
-    from .members import AsyncMembers as AsyncMembers
-else:
-    _SERVICES = ("AsyncAuth", "AsyncMaintenance", "AsyncMembers")
-    __getattr__, __dir__ = lazy_attributes(__name__, dict.fromkeys(_SERVICES, ".lazy"))
 
 
 class AsyncClient(AsyncNamespace):

@@ -180,7 +180,6 @@ class AsyncNamespace(AsyncKV):
         grace: Duration = 30.0,
         layout: lazy.Layout | None = None,
         cache_file: PathLike | None = None,
-        copy: PathLike | None = None,
     ) -> lazy.AsyncServices:
         """Discover the live instances of a service.
 
@@ -193,17 +192,14 @@ class AsyncNamespace(AsyncKV):
             cache_file: A file that stores the instances. If etcd does not respond within a second
                 of opening, they are served from the file, marked stale, until it does. If the file
                 is missing or unusable, opening requires etcd, and a note on the error says why.
-            copy: Former name of ``cache_file``.
 
         Returns:
             A watch cache that loads the instances on entering ``async with``.
 
         Raises:
-            InvalidArgument: An argument is invalid, or both ``cache_file`` and ``copy`` are given.
+            InvalidArgument: An argument is invalid.
         """
-        return lazy.new_services(
-            self._core, service, protected_share, grace, layout, cache_file, copy
-        )
+        return lazy.new_services(self._core, service, protected_share, grace, layout, cache_file)
 
     @overload
     def settings(
@@ -222,7 +218,6 @@ class AsyncNamespace(AsyncKV):
         inherits: str | Iterable[str] = (),
         defaults: Mapping[str, Any] | PathLike | None = None,
         cache_file: PathLike | None = None,
-        copy: PathLike | None = None,
         labels: Mapping[str, str] | None = None,
         instance: str | None = None,
         resolve: Callable[[str], object] | None = None,
@@ -241,7 +236,6 @@ class AsyncNamespace(AsyncKV):
             inherits: Other applications whose settings apply where this one defines none.
             defaults: Values, or a file of values, with lower precedence than any release.
             cache_file: A file that stores the latest releases, for starting while etcd is down.
-            copy: Former name of ``cache_file``.
             labels: This instance's labels, for canary selection.
             instance: This instance's name, for canaries and reports. None uses the hostname.
             resolve: Called with ``name`` to resolve each value of the form ``secret://name``.
@@ -258,7 +252,7 @@ class AsyncNamespace(AsyncKV):
             Settings that load on entering ``async with``.
 
         Raises:
-            InvalidArgument: An argument is invalid, or both ``cache_file`` and ``copy`` are given.
+            InvalidArgument: An argument is invalid.
         """
         return lazy.new_settings(
             self._core,
@@ -268,7 +262,6 @@ class AsyncNamespace(AsyncKV):
             inherits=inherits,
             defaults=defaults,
             cache_file=cache_file,
-            copy=copy,
             labels=labels,
             instance=instance,
             resolve=resolve,

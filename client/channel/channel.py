@@ -427,7 +427,7 @@ class Channel:
                 calls=each.record.calls,
                 failures=each.record.failures,
                 streams=len(streams_on(self.pool.all_of(url))),
-                standing=statuses[url],
+                status=statuses[url],
                 health=each.record.health,
                 transport=self._transport,
                 zone=each.endpoint.zone,

@@ -4,10 +4,9 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum
-from typing import Final, TypeAlias
+from typing import Final
 
 from ...balancers.api import EndpointStatus, Health
-from ...balancers.pickling import accepts_older_pickles
 
 NO_REASON: Final = "no reason known"
 
@@ -25,7 +24,6 @@ class ConnectivityState(Enum):
     """A connection attempt failed. The state stays ``FAILING`` until an attempt succeeds."""
 
 
-@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class EndpointView:
     """Snapshot of an endpoint's connectivity, health and counters."""
@@ -42,8 +40,8 @@ class EndpointView:
     """The number of those calls that failed."""
     streams: int
     """The number of open streams, including those on a draining connection (after GOAWAY)."""
-    standing: EndpointStatus
-    """Former name of :attr:`status`, which the constructor still takes."""
+    status: EndpointStatus
+    """The endpoint's status in the balancer."""
     health: Health | None = None
     """The result of the last probe, or None if there was none. ``health_aware`` sends probes."""
     transport: str = ""
@@ -53,11 +51,6 @@ class EndpointView:
     addresses: Mapping[str, EndpointView] = field(default_factory=dict, repr=False, hash=False)
     """The state of each address by ``host:port``, if the client balances across the addresses of a
     DNS name. The counters are then totals, and the other fields describe the best address."""
-
-    @property
-    def status(self) -> EndpointStatus:
-        """The endpoint's status in the balancer."""
-        return self.standing
 
     @property
     def last_error(self) -> str:
@@ -71,14 +64,6 @@ class EndpointView:
         if not self.status.eligible:
             return f"connected, but {self.status.reason or 'not in use'}"
         return ""
-
-    @property
-    def trouble(self) -> str:
-        """Former name of :attr:`last_error`.
-
-        :meta private:
-        """
-        return self.last_error
 
 
 def usability(view: EndpointView) -> tuple[bool, ...]:
@@ -106,7 +91,7 @@ def combine_views(
         calls=removed["calls"] + sum(view.calls for view in views),
         failures=removed["failures"] + sum(view.failures for view in views),
         streams=sum(view.streams for view in views),
-        standing=replace(best.status, ejections=sum(view.status.ejections for view in views)),
+        status=replace(best.status, ejections=sum(view.status.ejections for view in views)),
         addresses=addresses,
     )
 
@@ -119,7 +104,3 @@ class HeldWrites:
     """The number of writes that are waiting now."""
     total: int = 0
     """The number of holds since the client was created, including the current ones."""
-
-
-# Former names, which applications and pickles still use
-LinkState: TypeAlias = ConnectivityState

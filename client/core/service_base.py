@@ -12,9 +12,9 @@ from .core import ClientCore
 class ServiceBase[AnyCore: ClientCore[Any]]:
     """An object that holds nothing open, so a forked child can rebind it to its own core."""
 
-    def __init__(self, streams: AnyCore) -> None:  # the parameter's name was released
-        self._bound_core = streams
-        streams.parts.add(self)
+    def __init__(self, core: AnyCore) -> None:
+        self._bound_core = core
+        core.parts.add(self)
 
     def _rebind(self, core: AnyCore) -> None:
         """Switch to another core, and keep this object's namespace and options."""

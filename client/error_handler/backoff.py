@@ -22,10 +22,9 @@ class Backoff:
     Args:
         random: The source of the jitter.
         first_seconds: The delay of the first round.
-        max_seconds: The maximum delay before jitter, by default one second.
+        max_seconds: The maximum delay before jitter.
         jitter: The fraction by which a delay varies.
         only_shorter: Let jitter shorten a delay but never lengthen it.
-        most_seconds: Former name of ``max_seconds``.
     """
 
     def __init__(
@@ -33,16 +32,15 @@ class Backoff:
         random: Random,
         *,
         first_seconds: float = 0.025,
-        max_seconds: float | None = None,
+        max_seconds: float = 1.0,
         jitter: float = 0.1,
         only_shorter: bool = False,
-        most_seconds: float = 1.0,
     ) -> None:
         self._random = random
         self._jitter = jitter
         self._max_jitter = 0.0 if only_shorter else jitter
         self._first_seconds = first_seconds
-        self._max_seconds = most_seconds if max_seconds is None else max_seconds
+        self._max_seconds = max_seconds
 
     def seconds(self, round_: int) -> float:
         """Return the delay of a round.

@@ -11,7 +11,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from google.protobuf.message import Message
 
@@ -51,16 +51,19 @@ class Cause(Enum):
     UNKNOWN_ERROR = auto()
     """The error is not one of etcd's, so the request may have been applied."""
 
-    # Former names
-    NO_ANSWER = DEADLINE_EXCEEDED
-    CUT_SHORT = SERVER_CANCELLED
-    GAVE_UP = SERVER_ABORTED
-    FOREIGN = UNKNOWN_ERROR
-
     @property
     def label(self) -> str:
-        """The value of the ``cause`` field in log events. It keeps the first released name."""
-        return [name for name, each in Cause.__members__.items() if each is self][-1].lower()
+        """The value of the ``cause`` field in log events."""
+        return _LABELS.get(self, self.name.lower())
+
+
+_LABELS: Final = {
+    Cause.DEADLINE_EXCEEDED: "no_answer",
+    Cause.SERVER_CANCELLED: "cut_short",
+    Cause.SERVER_ABORTED: "gave_up",
+    Cause.UNKNOWN_ERROR: "foreign",
+}
+"""The documented log values that differ from the name of their cause."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -451,7 +454,3 @@ def advice(failure: AttemptError, *, is_write: bool) -> str:
     if http_status(failure.text) == _TOO_LARGE:
         parts.append(RAISE_PROXY_LIMIT)
     return "; ".join(parts)
-
-
-# Former names, which applications and pickles still use
-Trouble: TypeAlias = AttemptError

@@ -26,10 +26,6 @@ class Idempotency(Enum):
     IDEMPOTENT = auto()
     NON_IDEMPOTENT = auto()
 
-    # Former names
-    REPEATABLE = IDEMPOTENT
-    NON_REPEATABLE = NON_IDEMPOTENT
-
 
 IDEMPOTENT_RPCS: Final[frozenset[Rpc[Any, Any]]] = frozenset(
     {
@@ -94,10 +90,6 @@ class RetryDecision(Enum):
     """Report to the balancer that the endpoint failed, and raise the error."""
     REFRESH_TOKEN = auto()
     """Get a new token and retry. Nothing is applied without a valid token."""
-
-    # Former names
-    RETURN = RAISE
-    FAIL_OVER_AND_RETURN = FAIL_OVER_AND_RAISE
 
 
 Row: TypeAlias = tuple[RetryDecision, RetryDecision]
@@ -221,8 +213,3 @@ ROUND_ROBIN_TABLE: Final = ErrorTable(
 clientv3 retries any RPC that the server cancels or times out (SERVER_CANCELLED), even a write. It
 also retries a lease grant with a chosen ID. In addition, this table recognizes the auth store's own
 messages for a rejected token."""
-
-
-# Former names, which applications and pickles still use
-Kind: TypeAlias = Idempotency
-Verdict: TypeAlias = RetryDecision

@@ -3,7 +3,6 @@
 from typing import Final
 
 from ...protos import errors as table
-from .backoff import FailoverPace as FailoverPace  # its former import path
 from .classification import TOKEN_REJECTIONS, Cause
 from .decision import ErrorTable, RetryDecision
 

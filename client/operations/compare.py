@@ -52,10 +52,9 @@ class Compare:
         )
 
     def _key_in(self, namespace: bytes) -> bytes:
-        own: bytes | None = getattr(self, "namespace", None)  # missing in older pickles
-        if own is None:
+        if self.namespace is None:
             return self.key
-        full_key = own + self.key
+        full_key = self.namespace + self.key
         if full_key == namespace or not full_key.startswith(namespace):
             raise InvalidArgument(
                 f"the condition on {full_key!r} is outside the transaction's namespace"

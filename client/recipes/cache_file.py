@@ -8,19 +8,13 @@ from pathlib import Path
 from typing import Any
 
 from ..endpoints import PathLike
-from ..errors import InvalidArgument
 from ..platforms import replace_file
 
 
-def cache_path(
-    cache_file: PathLike | None, copy: PathLike | None, *, is_isolated: bool
-) -> PathLike | None:
-    """Return the cache file's path, whichever of its two argument names was used."""
-    if cache_file is not None and copy is not None:
-        raise InvalidArgument("copy is the former name of cache_file; pass only cache_file")
-    if is_isolated:
-        return None  # test data must reach neither the next test nor the application's file
-    return copy if cache_file is None else cache_file
+def cache_path(cache_file: PathLike | None, *, is_isolated: bool) -> PathLike | None:
+    """Return the cache file's path, or None if the client must not use one."""
+    # Test data must reach neither the next test nor the application's file
+    return None if is_isolated else cache_file
 
 
 def read_cache_file(path: Path) -> dict[str, Any]:

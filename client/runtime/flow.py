@@ -199,10 +199,6 @@ class AttemptCancelled(BaseException):
         self.was_overtaken = was_overtaken
 
 
-CallFailed: TypeAlias = AttemptFailed
-"""The former name, which the cause of a pickled error still has."""
-
-
 def wrap_steps[T](flow: Flow[T], execute: Callable[[Step], Flow[Any]]) -> Flow[T]:
     """Run a flow, with ``execute`` in place of each step. The flow gets its result or error."""
     try:

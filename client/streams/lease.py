@@ -10,19 +10,21 @@ from ..error_handler.classification import AttemptError
 from ..errors import LeaseLost, PermissionDenied, Unauthenticated
 from ..interceptors.caller import Caller
 from ..keys import LeaseLike
-from ..operations.lease import LeaseGrant as LeaseGrant
-from ..operations.lease import grant_lease, lease_not_found, time_to_live, to_chosen_id, to_ttl
+from ..operations.lease import (
+    LeaseGrant,
+    LeaseTimeToLive,
+    grant_lease,
+    lease_not_found,
+    time_to_live,
+    to_chosen_id,
+    to_ttl,
+)
 from ..operations.until_known import until_known
 from ..runtime.clock import clock_that_counts_sleep
 from ..runtime.flow import Flow, Send, Step, wrap_steps
 from ..runtime.in_flight import InFlight
 from . import keep_alive as _  # noqa: F401, so that the first renewal does not have to import it
 from .renewal import LossReason, Renewal
-
-# Pickles from earlier releases look for these two classes here
-from ..operations.lease import LeaseRevocation as LeaseRevocation  # isort: skip
-from ..operations.lease import LeaseTimeToLive as LeaseTimeToLive  # isort: skip
-
 
 Opening: TypeAlias = Callable[[], Flow[tuple[LeaseGrant, Renewal]]]
 """A factory for the flow that opens a lease. It can be called again after a failure."""

@@ -8,12 +8,11 @@ import weakref
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
+from typing import Any, NoReturn, Self, Unpack
 
 from google.protobuf.message import Message
 
 from ...base import environment, isolation
-from ...base.lazy import lazy_attributes
 from ...protos.etcdserverpb import LeaseRevokeRequest
 from ...protos.rpc import Rpc
 from ..arguments import Duration, seconds
@@ -32,18 +31,8 @@ from ..streams.release import RELEASE_SECONDS, closing_seconds
 from . import lazy
 from .drivers.core import SyncCore
 from .drivers.runtime import SyncRuntime
-from .kv import ClientTxn as ClientTxn
 from .namespace import Namespace
 from .release import CloseCall, ReleaseAll, Term, wait_for_terms
-
-# The service classes were released under this module's path
-if TYPE_CHECKING:
-    from .auth import Auth as Auth
-    from .maintenance import Maintenance as Maintenance
-    from .members import Members as Members
-else:
-    _SERVICES = ("Auth", "Maintenance", "Members")
-    __getattr__, __dir__ = lazy_attributes(__name__, dict.fromkeys(_SERVICES, ".lazy"))
 
 
 class Client(Namespace):

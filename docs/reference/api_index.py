@@ -71,7 +71,7 @@ def home(module: str, name: str) -> str:
 
 
 def names(page: str) -> Iterator[tuple[str, str]]:
-    """Yield the module and name of everything that a page documents, without former names."""
+    """Yield the module and name of everything that a page documents."""
     exported = import_module(PAGES[page]).__all__
     for path in re.findall(r"^::: (\S+)", (HERE / f"{page}.md").read_text("utf-8"), re.M):
         if not inspect.ismodule(target := resolve_name(path)):
@@ -79,11 +79,7 @@ def names(page: str) -> Iterator[tuple[str, str]]:
             yield module, name
             continue
         for name in sorted(set(exported) & set(vars(target))):
-            value = getattr(target, name)
-            if not (inspect.isclass(value) or inspect.isfunction(value)) or (
-                value.__name__ == name or value.__name__ not in exported
-            ):
-                yield path, name
+            yield path, name
 
 
 class Default:

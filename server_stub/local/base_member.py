@@ -188,6 +188,7 @@ class AnyMember(Startable):
             LocalMemberError: The member was never started.
         """
 
+    @abstractmethod
     def startup_error(self, reason: str) -> LocalMemberError:
         """Kill a member that did not become ready, and build the error for the caller to raise.
 
@@ -197,11 +198,6 @@ class AnyMember(Startable):
         Returns:
             An error with ``reason``, or with the cause of the exit.
         """
-        return self.given_up(reason)
-
-    @abstractmethod
-    def given_up(self, reason: str) -> LocalMemberError:
-        """Implement :meth:`startup_error`. Subclasses override it under this released name."""
 
     @abstractmethod
     def kill(self) -> None:

@@ -91,7 +91,7 @@ class InProcessMember(AnyMember):
         """
         return self._started().is_ready_in(timeout_seconds)
 
-    def given_up(self, reason: str) -> LocalMemberError:
+    def startup_error(self, reason: str) -> LocalMemberError:
         """Kill a member that did not become ready, and build the error for the caller to raise.
 
         Args:

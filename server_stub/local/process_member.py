@@ -155,7 +155,7 @@ class LocalMember(AnyMember):
         assert self._output is not None
         return self._output.is_ready_in(timeout_seconds)
 
-    def given_up(self, reason: str) -> LocalMemberError:
+    def startup_error(self, reason: str) -> LocalMemberError:
         """Kill a member that did not become ready, and build the error for the caller to raise.
 
         Args:

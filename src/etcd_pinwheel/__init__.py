@@ -4,12 +4,10 @@ Public names are loaded on first use (PEP 562), so importing a part, such as
 ``etcd_pinwheel.server_stub``, loads only that part.
 """
 
-import sys
 from typing import TYPE_CHECKING
 
 from .base import __version__ as __version__
 from .base.lazy import lazy_attributes
-from .former_paths import FormerPaths
 
 if TYPE_CHECKING:
     from .client.aio.client import AsyncClient as AsyncClient
@@ -36,14 +34,12 @@ if TYPE_CHECKING:
     from .client.aio.recipes.transaction import AsyncTransaction as AsyncTransaction
     from .client.aio.watch import AsyncWatch as AsyncWatch
     from .client.balancing import BalancingPolicy as BalancingPolicy
-    from .client.balancing import Generation as Generation
     from .client.bulk_results import DeleteManyResult as DeleteManyResult
     from .client.bulk_results import GetManyResult as GetManyResult
     from .client.bulk_results import PutManyResult as PutManyResult
     from .client.channel.endpoint_view import ConnectivityState as ConnectivityState
     from .client.channel.endpoint_view import EndpointView as EndpointView
     from .client.channel.endpoint_view import HeldWrites as HeldWrites
-    from .client.channel.endpoint_view import LinkState as LinkState
     from .client.channel.plain_password import InsecurePasswordWarning as InsecurePasswordWarning
     from .client.config import Config as Config
     from .client.config_sources.precedence import EmptyConfigWarning as EmptyConfigWarning
@@ -132,7 +128,6 @@ if TYPE_CHECKING:
     from .client.recipes.configuration.release import Canary as Canary
     from .client.recipes.configuration.release import Release as Release
     from .client.recipes.configuration.release import SettingsUser as SettingsUser
-    from .client.recipes.configuration.release import Trial as Trial
     from .client.recipes.configuration.values import Difference as Difference
     from .client.recipes.configuration.values import Section as Section
     from .client.recipes.discovery.instance import Instance as Instance
@@ -183,7 +178,7 @@ if TYPE_CHECKING:
     from .client.sync.watch import Watch as Watch
 
 _NAMES = {
-    "client.recipes.configuration.release": "Canary Release SettingsUser Trial",
+    "client.recipes.configuration.release": "Canary Release SettingsUser",
     "client.recipes.configuration.values": "Difference Section",
     "client.recipes.configuration.files": "load_settings save_settings",
     "client.aio.recipes.settings": "AsyncLiveSettings",
@@ -250,11 +245,11 @@ _NAMES = {
         "Unauthenticated Unavailable WaitTimedOut WatchCanceled WatchInterrupted "
         "WrongEventLoop"
     ),
-    "client.balancing": "BalancingPolicy Generation",
+    "client.balancing": "BalancingPolicy",
     "client.streams.renewal": "LossReason",
     "client.keys": "prefix_end",
     "client.operations.lease": "LeaseGrant LeaseRevocation LeaseTimeToLive",
-    "client.channel.endpoint_view": "ConnectivityState EndpointView HeldWrites LinkState",
+    "client.channel.endpoint_view": "ConnectivityState EndpointView HeldWrites",
     "client.operations.maintenance": "Alarm AlarmType DowngradeInfo Hash HashKV Status",
     "client.operations.members": "Member",
     "client.channel.plain_password": "InsecurePasswordWarning",
@@ -270,8 +265,6 @@ _NAMES = {
     "client.streams.watch": "EventType WatchBatch WatchEvent WatchFilter",
 }
 _HOMES = {name: f".{home}" for home, names in _NAMES.items() for name in names.split()}
-
-sys.meta_path.append(FormerPaths())
 
 if not TYPE_CHECKING:
     __all__ = sorted(_HOMES)

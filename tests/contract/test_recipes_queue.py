@@ -129,12 +129,3 @@ def test_durations_may_be_timedeltas(etcd):
         job.nack(delay=hour)
     assert queue.count() == 2
     assert_nothing_is_due(queue)
-
-
-def test_give_back_is_an_alias_of_nack(etcd):
-    queue = etcd.queue("q", retry_delay=HOUR)
-    queue.put("job")
-    with take(queue) as job:
-        job.give_back(delay=0)
-    with take(queue) as job:
-        assert job.attempts == 2

@@ -5,7 +5,7 @@ import threading
 import grpc
 import pytest
 
-from etcd_pinwheel import AsyncClient, GoZeroLayout, Instance, InvalidArgument, NoInstances
+from etcd_pinwheel import AsyncClient, GoZeroLayout, Instance, NoInstances
 from tests.support.contract import DEADLINE, TTL, contents, granted_ttls, one_api
 from tests.support.waiting import eventually
 
@@ -106,18 +106,10 @@ def test_cache_file(connect, proxy, direct, tmp_path):
         assert (services.source, services.pick().address) == ("copy", A)
 
 
-def test_copy_is_an_alias_of_cache_file(etcd, tmp_path):
-    path = tmp_path / "instances.json"
-    with register(etcd, A), etcd.services("web", copy=path):
-        eventually(path.exists)
-    with pytest.raises(InvalidArgument, match="pass only cache_file"):
-        etcd.services("web", cache_file=path, copy=path)
-
-
-def test_trouble_is_an_alias_of_last_error(etcd):
+def test_a_failed_health_check_is_the_last_error(etcd):
     with register(etcd, A, check=lambda: False) as registration:
         eventually(lambda: registration.last_error)
-        assert registration.trouble == registration.last_error == "health check failed: False"
+        assert registration.last_error == "health check failed: False"
 
 
 # The etcd server doubles as the gRPC service that these two tests discover and call.

@@ -233,21 +233,12 @@ def test_cache_file(etcd, connect, proxy, tmp_path):
         assert (settings.source, settings.current.size) == ("copy", 1)
 
 
-def test_copy_is_an_alias_of_cache_file(etcd, tmp_path):
-    path = tmp_path / "settings.json"
-    etcd.releases("app").publish({"size": 1})
-    with etcd.settings("app", copy=path):
-        eventually(path.exists)
-    with pytest.raises(InvalidArgument, match="pass only cache_file"):
-        etcd.settings("app", cache_file=path, copy=path)
-
-
-def test_trouble_is_an_alias_of_last_error(etcd):
+def test_a_rejected_release_is_the_last_error(etcd):
     etcd.releases("app").publish({"size": 1, "name": "a"})
     with etcd.settings("app", Pool) as settings:
         etcd.releases("app").publish({"size": "large", "name": "a"})
         eventually(lambda: "size" in settings.last_error)
-        assert settings.trouble == settings.last_error
+        assert settings.current.size == 1
 
 
 def test_copy_selected_settings(etcd):

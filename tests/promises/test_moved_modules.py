@@ -5,7 +5,6 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 import pytest
-
 from etcd_pinwheel.former_paths import MOVED_MODULES, MOVED_PACKAGES
 
 

@@ -12,9 +12,9 @@ from pkgutil import resolve_name
 from typing import Any
 
 import pytest
+from etcd_pinwheel.former_paths import FORMER_HOMES
 
 import etcd_pinwheel
-from etcd_pinwheel.former_paths import FORMER_HOMES
 from tests.support.paths import PROMISES, ROOT
 from tests.support.promises import surface
 from tests.support.promises.breakage import breakage

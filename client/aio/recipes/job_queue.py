@@ -342,13 +342,6 @@ class AsyncJob:
         """
         await self._nack(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
 
-    async def give_back(self, *, delay: Duration | None = None) -> None:
-        """Call :meth:`nack`. This is its former name.
-
-        :meta private:
-        """
-        await self.nack(delay=delay)
-
     @shielded
     async def fail(self, error: BaseException | str) -> None:
         """Move the job to ``queue.failed`` now, regardless of its remaining attempts.

@@ -128,14 +128,6 @@ class AsyncMirrorMaker:
         error = self._watch_loop.error or self._last_error
         return "" if error is None else events.describe(error)
 
-    @property
-    def trouble(self) -> str:
-        """Former name of :attr:`last_error`.
-
-        :meta private:
-        """
-        return self.last_error
-
     @shielded
     async def sync(self, *, timeout: Duration | None = None) -> None:
         """Wait until every write that completed before this call has reached the destination.

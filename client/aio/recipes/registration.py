@@ -99,14 +99,6 @@ class AsyncRegistration:
         return self._failure if error is None else events.describe(error)
 
     @property
-    def trouble(self) -> str:
-        """Former name of :attr:`last_error`.
-
-        :meta private:
-        """
-        return self.last_error
-
-    @property
     def ready(self) -> bool:
         """Whether the application has declared itself ready for traffic."""
         return self._is_ready

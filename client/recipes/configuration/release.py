@@ -14,7 +14,7 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from hashlib import sha256
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ....base import environment
 from ....base.text.nesting import TooDeep, check_depth, parse_json
@@ -361,7 +361,3 @@ def _not_in_json(value: Any) -> str:
                 if not isinstance(as_text(name), str | int | float | None):
                     return f"the key {below(path, name)} is a {type(name).__name__}, not a string"
     return ""
-
-
-# Former names, which applications and pickles still use
-Trial: TypeAlias = Canary

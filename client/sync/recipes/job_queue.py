@@ -341,13 +341,6 @@ class Job:
         """
         self._nack(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
 
-    def give_back(self, *, delay: Duration | None = None) -> None:
-        """Call :meth:`nack`. This is its former name.
-
-        :meta private:
-        """
-        self.nack(delay=delay)
-
     @shielded
     def fail(self, error: BaseException | str) -> None:
         """Move the job to ``queue.failed`` now, regardless of its remaining attempts.

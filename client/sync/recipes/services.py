@@ -234,7 +234,6 @@ def new_services(
     grace: Duration,
     layout: Layout | None,
     cache_file: PathLike | None,
-    copy: PathLike | None,
 ) -> Services:
     """Implement :meth:`Client.services`."""
     name, layout = check_service(service), layout or OwnLayout()
@@ -242,7 +241,7 @@ def new_services(
     contents = LiveInstances(name, layout, share, grace_seconds)
     prefix = to_bytes(layout.prefix(name))
     owner = core.caller.full_key(prefix).decode(errors="backslashreplace")
-    path = cache_path(cache_file, copy, is_isolated=uses_test_server(core))
+    path = cache_path(cache_file, is_isolated=uses_test_server(core))
     file = None if path is None else InstanceCacheFile(path, owner)
     return Services(core, prefix, contents, file)
 

@@ -78,8 +78,6 @@ class SettingsArguments(TypedDict, total=False):
     inherits: str | Iterable[str]
     defaults: Mapping[str, Any] | PathLike | None
     cache_file: PathLike | None
-    copy: PathLike | None
-    """Former name of ``cache_file``."""
     labels: Mapping[str, str] | None
     instance: str | None
     resolve: Callable[[str], object] | None
@@ -191,18 +189,6 @@ class LiveSettings[M]:
     def releases(self) -> Mapping[str, int]:
         """The release number of each merged layer, for example ``{"billing/prod": 12}``."""
         return MappingProxyType({str(layer): number for layer, number in self._releases.items()})
-
-    @property
-    def trouble(self) -> str:
-        """Former name of :attr:`last_error`.
-
-        :meta private:
-        """
-        return self.last_error
-
-    @trouble.setter
-    def trouble(self, value: str) -> None:
-        self.last_error = value
 
     def on_change[F: Callable[[Any], object]](self, path: str = "") -> Callable[[F], F]:
         """Register a callback for changes to part of the settings. Use it as a decorator.
@@ -582,7 +568,6 @@ def new_settings(
     inherits: str | Iterable[str],
     defaults: Mapping[str, Any] | PathLike | None,
     cache_file: PathLike | None,
-    copy: PathLike | None,
     labels: Mapping[str, str] | None,
     instance: str | None,
     resolve: Callable[[str], object] | None,
@@ -593,7 +578,7 @@ def new_settings(
 ) -> LiveSettings[Any]:
     """Implement :meth:`Client.settings`."""
     namespace = core.caller.full_key(b"").decode(errors="backslashreplace")
-    path = cache_path(cache_file, copy, is_isolated=uses_test_server(core))
+    path = cache_path(cache_file, is_isolated=uses_test_server(core))
     options = SettingsOptions(
         layers(app, env, inherits),
         checker(model),

@@ -1,7 +1,6 @@
-"""``python -m benchmarks``, and the commands that earlier releases documented."""
+"""The command ``python -m benchmarks``."""
 
 import re
-import shutil
 import subprocess
 import sys
 
@@ -10,13 +9,6 @@ import pytest
 from benchmarks.__main__ import MODULES, SECTIONS, name_of
 from tests.support.paths import ROOT
 
-FORMER_COMMANDS = [
-    *("access", "availability", "capacity", "cluster", "failover", "fleet", "health", "inside"),
-    *("leases", "membership", "memory", "pages", "parameters", "pauses", "registry", "simulation"),
-    *("sites", "startup", "store", "throughput", "throughput.bulk", "throughput.overhead"),
-    *("throughput.reads", "throughput.release", "throughput.telemetry", "transports"),
-    *("watch_resumption", "zookeeper"),
-]
 CHILD_PROCESS = re.compile(r"\w*worker(_main)?|slow_disk_server|echo|fresh")
 """The programs that only a benchmark starts."""
 
@@ -58,17 +50,3 @@ def test_an_unknown_name_is_rejected_with_a_hint(name, hint):
     assert ran.returncode == 2
     assert repr(name) in ran.stderr
     assert hint in ran.stderr
-
-
-@pytest.mark.parametrize("former", FORMER_COMMANDS)
-def test_a_former_command_starts_the_same_benchmark(former):
-    name = "request-paths" if former == "inside" else name_of(former)
-    ran = python("-m", f"benchmarks.{former}", "--help")
-    assert (ran.returncode, ran.stderr) == (0, "")
-    assert re.match(rf"usage: python -m benchmarks[ .]{name}\s", ran.stdout)
-
-
-def test_a_leftover_directory_does_not_hide_a_former_command(tmp_path):
-    copy = shutil.copytree(ROOT / "benchmarks", tmp_path / "benchmarks")
-    (copy / "fleet" / "__pycache__").mkdir(parents=True, exist_ok=True)
-    assert python("-m", "benchmarks.fleet", "--help", cwd=tmp_path).returncode == 0

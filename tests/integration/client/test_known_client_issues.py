@@ -94,7 +94,7 @@ def test_backoff_does_not_depend_on_tenacity_internals() -> None:
         def uniform(self, low: float, high: float) -> float:
             return 0.0
 
-    backoff = Backoff(NoJitter(), first_seconds=0.025, most_seconds=1.0)  # type: ignore[arg-type]
+    backoff = Backoff(NoJitter(), first_seconds=0.025, max_seconds=1.0)  # type: ignore[arg-type]
     waits = [backoff.seconds(round_) for round_ in range(1, 9)]
     assert waits == [0.025, 0.05, 0.1, 0.2, 0.4, 0.8, 1.0, 1.0]
 

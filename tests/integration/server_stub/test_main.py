@@ -90,7 +90,6 @@ def test_version_imports_almost_nothing() -> None:
     assert bundled <= {
         "etcd_pinwheel.base",  # the first three by the package itself, with any import
         "etcd_pinwheel.base.lazy",
-        "etcd_pinwheel.former_paths",
         "etcd_pinwheel.server_stub",
         "etcd_pinwheel.server_stub.version",
     }

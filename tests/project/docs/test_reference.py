@@ -15,15 +15,8 @@ from tests.support.paths import ROOT
 REFERENCE = ROOT / "docs" / "reference"
 PAGES = sorted(REFERENCE.glob("*.md"))
 SHOWN = {name for page in PAGES for name in re.findall(r"^::: (\S+)", page.read_text(), re.M)}
-UPGRADE_GUIDE = (REFERENCE / "upgrading.md").read_text()
 INDEX = (REFERENCE / "api.md").read_text()
 GENERATOR = runpy.run_path(str(REFERENCE / "api_index.py"))
-
-
-def is_alias(package: ModuleType, name: str) -> bool:
-    """Return whether a name is the former name of a class that the package also exports."""
-    value = getattr(package, name)
-    return isinstance(value, type) and value.__name__ != name and value.__name__ in dir(package)
 
 
 @pytest.mark.parametrize("package", [etcd_pinwheel, testing], ids=lambda package: package.__name__)
@@ -32,7 +25,6 @@ def test_every_public_name_is_in_the_reference(package: ModuleType) -> None:
         name
         for name, home in package._HOMES.items()
         if not {f"{package.__name__}.{name}", f"etcd_pinwheel{home}"} & SHOWN
-        and not is_alias(package, name)
     ]
     assert not missing
 
@@ -42,23 +34,14 @@ def test_every_interceptor_name_is_in_the_reference() -> None:
         assert {f"etcd_pinwheel.{name}", f"{interceptors.__name__}.{name}"} & SHOWN, name
 
 
-def test_aliases_are_only_in_the_upgrade_guide() -> None:
-    aliases = [name for name in etcd_pinwheel._HOMES if is_alias(etcd_pinwheel, name)]
-    assert "LinkState" in aliases
-    for name in aliases:
-        assert f"etcd_pinwheel.{name}" not in SHOWN
-        assert f"`{name}`" in UPGRADE_GUIDE
-
-
 def test_the_index_is_up_to_date() -> None:
     assert GENERATOR["render"]() == INDEX, "run python docs/reference/api_index.py"
 
 
 @pytest.mark.parametrize("module", sorted(set(GENERATOR["PAGES"].values())))
-def test_every_public_name_is_in_the_index_or_renamed(module: str) -> None:
+def test_every_public_name_is_in_the_index(module: str) -> None:
     linked = re.findall(r"(?:^- |, )\[\**`(\w+)", INDEX, re.M)
-    old_names = " ".join(re.findall(r"^\| (.*?) \|", UPGRADE_GUIDE, re.M))
-    assert not set(import_module(module).__all__) - {*linked, *re.findall(r"`(\w+)", old_names)}
+    assert not set(import_module(module).__all__) - set(linked)
 
 
 def test_every_page_of_directives_leads_to_the_index() -> None:

@@ -152,11 +152,8 @@ def test_options_of_health_aware() -> None:
     page = DOCS / "load-balancing" / "health-aware.md"
     told = rows_under(page, "Option of `health_aware`")
     defaults = HealthAwareOptions()
-    ignored = {"trial_within"}  # only the upgrade guide lists it
     assert [(name, default) for name, default, _ in told] == [
-        (f"`{option.name}`", f"`{getattr(defaults, option.name)}`")
-        for option in fields(defaults)
-        if option.name not in ignored
+        (f"`{option.name}`", f"`{getattr(defaults, option.name)}`") for option in fields(defaults)
     ]
 
 

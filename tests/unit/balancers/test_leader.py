@@ -240,7 +240,7 @@ def test_leader_awareness_can_be_turned_off():
 
 
 class Counting(HealthAware):
-    """A subclass that knows only the original interface."""
+    """A subclass that knows only the basic interface."""
 
     picks = dones = 0
 
@@ -260,7 +260,7 @@ class Counting(HealthAware):
         return actions
 
 
-def test_a_subclass_with_the_original_methods_sees_every_call_and_fails_over_alike():
+def test_a_subclass_with_the_basic_methods_sees_every_call_and_fails_over_alike():
     client = warm(make=Counting)
     assert client.balancer.picks == client.balancer.dones == 50
     assert set(spread(client.load(WRITE))) == {A}

@@ -8,7 +8,6 @@ import pytest
 
 from etcd_pinwheel.balancers import CheckQuorum, HealthAwareOptions, Probe, StreamsChanged
 from tests.support.balancers.routing import B, Routing
-from tests.support.promises.stored_clusters import ARCHIVES
 
 EXPLICIT = {"probe_interval": 20.0, "stream_check_interval": 2.25}
 COPIES = {
@@ -38,9 +37,3 @@ def test_omitted_intervals_cost_less_than_the_same_explicit_ones(copied):
     assert all(
         few < many for few, many in zip(idle_load(omitted), idle_load(explicit), strict=True)
     )
-
-
-def test_options_that_version_1_0_pickled_stay_omitted(tmp_path):
-    path = ARCHIVES["2bf4425"].extract(tmp_path) / "files/pickles/HealthAwareOptions.pickle"
-    options = pickle.loads(path.read_bytes())
-    assert options.stream_check_interval is HealthAwareOptions().stream_check_interval

@@ -80,7 +80,7 @@ VALUES: list[Any] = [
     public.MirrorLag(3, 0.5),
     public.MirrorProgress(1, b"a/", 7, datetime(2026, 1, 2, tzinfo=UTC), 2),
     public.Release(1, {"a": 1}, "ann", "2026-01-02T03:04:05+00:00", "why"),
-    public.Trial(1, {"zone": "a"}, 10),
+    public.Canary(1, {"zone": "a"}, 10),
     public.Difference("a.b", 1, 2),
     public.Section({"a": {"b": 1}}),
     public.SettingsUser("web-1", {"billing/prod": 1}, "etcd", ""),
@@ -92,7 +92,7 @@ VALUES: list[Any] = [
     public.Alarm(2, public.AlarmType.NOSPACE),
     public.Snapshot(10, b"digest", 5, "3.6.0"),
     public.EndpointView(
-        "http://a:2379", public.LinkState.READY, "", 1, 2, 3, EndpointStatus(True, True)
+        "http://a:2379", public.ConnectivityState.READY, "", 1, 2, 3, EndpointStatus(True, True)
     ),
     public.HeldWrites(1, 2),
     public.RetryPolicy(),
@@ -106,7 +106,7 @@ VALUES: list[Any] = [
     Txn().when(version("k") == 0).then(public.put("k", "v")).otherwise(public.get("k")),
     *public.AlarmType,
     *public.EventType,
-    *public.LinkState,
+    *public.ConnectivityState,
     *public.LossReason,
     *public.WatchFilter,
 ]

@@ -343,6 +343,12 @@ def test_the_selected_policy_gets_its_own_options(toml, text, environ, options):
     assert Client(config=config).config.balancer_options == options
 
 
+@pytest.mark.parametrize("table", ["balancer_options", "balancers.health_aware"])
+def test_a_stored_file_with_trial_within_loads(toml, table):
+    path = toml(f'[{table}]\ntrial_within = "2s"\nmax_lag = 1')
+    assert Client(config=path).config.balancer_options["max_lag"] == 1
+
+
 def test_an_argument_replaces_the_options_and_may_switch_the_policy(toml):
     config = Config.from_toml(toml(TABLES), balancer_options={"max_lag": 1})
     assert config.balancer_options == {"max_lag": 1}

@@ -160,7 +160,7 @@ def test_a_policys_name_defaults_to_its_balancers() -> None:
 
 
 def test_public_names_are_exported() -> None:
-    assert etcd_pinwheel.Generation is BalancingPolicy
+    assert etcd_pinwheel.BalancingPolicy is BalancingPolicy
     for name in balancing.__all__:
         assert getattr(balancing, name) is not None
 

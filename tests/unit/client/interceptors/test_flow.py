@@ -106,7 +106,7 @@ def test_a_wrong_argument_raises_pythons_type_error() -> None:
 
 @given(st.integers(1, 5000), st.integers(0, 2**32))
 def test_backoff_grows_to_its_limit_and_is_jittered(round_: int, seed: int) -> None:
-    backoff = Backoff(Random(seed), first_seconds=0.025, most_seconds=1.0, jitter=0.1)
+    backoff = Backoff(Random(seed), first_seconds=0.025, max_seconds=1.0, jitter=0.1)
     pure = min(1.0, 0.025 * 2 ** min(round_ - 1, 20))
     assert pure * 0.9 <= backoff.seconds(round_) <= pure * 1.1
 

@@ -43,7 +43,7 @@ def test_cache_file_is_served_until_etcd_is_back(
     saved(path, A)
     proxy.stall()
     etcd = connect([proxy.endpoint], timeout=10 * WAIT_SECONDS)
-    view = etcd.services("web", copy=path)
+    view = etcd.services("web", cache_file=path)
     view.add_callback(lambda _: changed.set())
     with direct.register("web", "b:80", id="b", drain=0), view as web:
         assert (web.source, web.synced, shown(web.snapshot())) == ("copy", False, "(a)")
@@ -62,7 +62,10 @@ def test_cache_file_is_updated_from_open_to_close(
 ) -> None:
     path = tmp_path / "web.json"
     saved(path, C, prefix="test/" + PREFIX)
-    with direct.register("web", "a:80", id="a", drain=0), etcd.services("web", copy=path) as web:
+    with (
+        direct.register("web", "a:80", id="a", drain=0),
+        etcd.services("web", cache_file=path) as web,
+    ):
         assert copied(path) == ["a"]
         with direct.register("web", "b:80", id="b", drain=0):
             eventually(lambda: copied(path) == ["a", "b"])
@@ -81,10 +84,10 @@ def test_error_explains_an_unusable_cache_file(
     with pytest.raises(
         NotSent, match=r"instances of web: cache file .*web\.json does not exist yet"
     ):
-        etcd.services("web", copy=path).open()
+        etcd.services("web", cache_file=path).open()
     saved(path, A)
     with pytest.raises(NotSent, match="not test/services/web/"):
-        etcd.namespace("test/").services("web", copy=path).open()
+        etcd.namespace("test/").services("web", cache_file=path).open()
     assert copied(path) == ["a"]
 
 
@@ -93,7 +96,7 @@ def test_unwritable_cache_file_is_not_fatal(
     etcd: Any, direct: Client, tmp_path: Path, logged: list[dict[str, Any]]
 ) -> None:
     (tmp_path / "web.json").mkdir()
-    view = etcd.services("web", copy=tmp_path / "web.json")
+    view = etcd.services("web", cache_file=tmp_path / "web.json")
     with view as web, direct.register("web", "a:80", drain=0):
         assert web.wait_for(len, timeout=WAIT_SECONDS) == 1
     assert "web.json cannot be written" in events(logged, "recipe_failing")[0]
@@ -106,7 +109,7 @@ async def test_a_hung_disk_blocks_neither_the_loop_nor_the_view(
 ) -> None:
     disk, waits = threading.Event(), []
     path = tmp_path / "web.json"
-    async with AsyncClient(server.endpoint) as etcd, etcd.services("web", copy=path) as web:
+    async with AsyncClient(server.endpoint) as etcd, etcd.services("web", cache_file=path) as web:
         monkeypatch.setattr(
             cache_file, "write_cache_file", lambda *_: waits.append(disk.wait(WAIT_SECONDS))
         )
@@ -129,7 +132,7 @@ def test_channel_reaches_cached_instances(proxy: FaultProxy, tmp_path: Path) -> 
         try:
             with (
                 Client(proxy.endpoint, timeout=0.1) as etcd,
-                etcd.services("web", copy=tmp_path / "web.json") as web,
+                etcd.services("web", cache_file=tmp_path / "web.json") as web,
                 web.grpc_channel() as channel,
             ):
                 stub = health_pb2_grpc.HealthStub(channel)
@@ -143,7 +146,7 @@ def test_cache_file_is_saved_if_the_client_closes_first(
     server: LocalMember, direct: Client, tmp_path: Path
 ) -> None:
     etcd, path = Client(server.endpoint), tmp_path / "web.json"
-    with etcd.services("web", copy=path) as web:
+    with etcd.services("web", cache_file=path) as web:
         for count, name in enumerate("ab", 1):
             direct.register("web", f"{name}:80", id=name, drain=0).open()
             web.wait_for(

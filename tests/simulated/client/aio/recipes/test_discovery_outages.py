@@ -59,13 +59,13 @@ async def test_a_rejection_after_starting_from_the_cache_file_is_logged(
     cluster, connect, direct, tmp_path, logged
 ):
     path = tmp_path / "web.json"
-    async with direct.register("web", WEB, drain=0), direct.services("web", copy=path) as web:
+    async with direct.register("web", WEB, drain=0), direct.services("web", cache_file=path) as web:
         await expect(web, PROMPT, stale=False)
     await direct.auth.add_user("root", "secret")
     await direct.auth.grant_role("root", "root")
     await direct.auth.enable()
     with outage(cluster):
-        web = await connect(timeout=0.2).services("web", copy=path).open()
+        web = await connect(timeout=0.2).services("web", cache_file=path).open()
     await asyncio.sleep(RECONNECT)
     assert web.source == "copy"
     failures = [line for line in logged if line["event"] == "recipe_failing"]

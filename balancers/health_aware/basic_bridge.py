@@ -1,4 +1,4 @@
-"""The original balancer interface of ``health_aware``, for subclasses and wrappers.
+"""The basic balancer interface of ``health_aware``, for subclasses and wrappers.
 
 ``pick`` and ``done`` have no parameters for a request's description. If a subclass overrides them,
 the bridge keeps the description while the request passes through the subclass. A wrapper that
@@ -26,7 +26,7 @@ _QUORUM_READ: Final = PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True)
 _LOCAL_READ: Final = PickInfo(RequestKind.SERIALIZABLE_READ, is_small=True)
 
 
-class LegacyBridge:
+class BasicBridge:
     """Passes requests from the driver to a balancer's ``pick`` and ``done``, and on to a policy."""
 
     def __init__(self, balancer: Balancer, policy: Policy) -> None:
