@@ -81,9 +81,7 @@ class SimulatedHost:
         context.run(environment.is_simulated_work.set, True)
         future = ThreadFuture(scheduler, self._process, context, name, work)
         future._thread.wake()
-        if caller := scheduler.current():
-            caller.begin_blocking()
-            scheduler.preempt(CALL_CHANCE)
+        scheduler.preempt(CALL_CHANCE)
         return future
 
     def call[**P, T](self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:

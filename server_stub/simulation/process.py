@@ -76,7 +76,7 @@ class HostProcess(Process):
         return self.loop.is_closed()
 
     def check_can_block(self) -> None:
-        self._scheduler.require("the blocking Client").has_used_client = True
+        self._scheduler.require("the blocking Client")
 
     def before_call(self) -> None:
         self.check_can_block()

@@ -92,7 +92,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         "anyio_backend" in (mark.args[0] if mark.args else mark.kwargs["argnames"])
         for mark in definition.iter_markers("parametrize")
     ):  # anyio would repeat each seed for every installed backend.
-        ids = [getattr(pytest, "HIDDEN_PARAM", "asyncio")]  # since pytest 8.4
+        ids = [pytest.HIDDEN_PARAM]
         definition.add_marker(
             pytest.mark.parametrize("anyio_backend", ["asyncio"], ids=ids, indirect=True)
         )
@@ -222,7 +222,6 @@ class SimulatedTest:
         scenario = async_test if inspect.iscoroutinefunction(self._function) else plain_test
         flags, options = _marked(item)
         options.pop("seeds", None)
-        options["blocking"] = scenario is plain_test
         if "etcd_member" in item.fixturenames:
             options["size"] = 1
         seed: Any = item.callspec.params["etcd_seed"]

@@ -91,8 +91,8 @@ def simulate[T](
     Args:
         scenario: A function that takes the running cluster. A plain function runs on a simulated
             thread, where it can use ``Client``, and where the cluster's methods block.
-        blocking: How to call a plain function. True runs it on a simulated thread. False calls it
-            on the event loop, and awaits its result. None guesses from the function's code.
+        blocking: Whether the scenario runs on a simulated thread. With None, it does unless it is
+            async. False calls a plain function on the event loop, and awaits its result.
         seed: The seed. None uses the variable ``PINWHEEL_SEED``, or else a random seed.
         size: The number of initial members, up to 15.
         flags: etcd flags for every member.
@@ -127,8 +127,7 @@ def simulate[T](
             result: T = _run(loop, cluster, call, faults, deadline_seconds)
             _shut_down(loop, cluster)
         except BaseException as error:
-            failure = describe_failure(loop, replay or replay_command(seed))
-            error.add_note(failure + call.describe_guess())
+            error.add_note(describe_failure(loop, replay or replay_command(seed)))
             loop.ignores_failures = True
             with suppress(Exception):  # the first error is the one to report
                 _shut_down(loop, cluster)

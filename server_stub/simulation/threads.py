@@ -73,7 +73,6 @@ class Scheduler:
     def require(self, feature: str) -> SimulatedThread:
         """Return the calling thread. Raises ``SimulationError`` if it is not a simulated one."""
         if (thread := self.current()) is not None:
-            thread.begin_blocking()
             return thread
         if self.loop.is_closed():
             raise SimulationError(f"{feature} belongs to a simulation that has ended")
@@ -166,12 +165,10 @@ class SimulatedThread:
         self.is_preemptible = True
         self.is_application = False
         """Whether the scenario started the thread, as opposed to a client."""
-        self.has_used_client = False
         self.is_interrupted = False
         """Whether the next interruptible wait raises ``ThreadExit``."""
         self.is_killed: bool = False
         """Whether every wait raises ``ThreadExit``."""
-        self.on_first_block: Callable[[], None] | None = None
         self._scheduler = scheduler
         self._turn_context = process.new_context()
         self._next_turn: Handle | None = None
@@ -236,11 +233,6 @@ class SimulatedThread:
         threading.Thread.join(self.thread, _EXIT_SECONDS)
 
     # On the thread
-
-    def begin_blocking(self) -> None:
-        if (callback := self.on_first_block) is not None:
-            self.on_first_block = None
-            callback()
 
     def suspend(self, seconds: float, sources: Iterable[Waiters] = ()) -> None:
         """End the turn. The next begins after some virtual time, or when a source wakes it."""

@@ -120,9 +120,9 @@ def _called_name(code: CodeType, offset: int) -> object:
         for each in before
         if _start(each) == _start(call)
         and each.positions != call.positions
-        and each.opname not in ("KW_NAMES", "LOAD_CONST")  # the names of keyword arguments
+        and each.opname != "LOAD_CONST"  # the names of keyword arguments
     ]
-    is_method = "CALL" in call.opname and parts and parts[-1].opname in ("LOAD_ATTR", "LOAD_METHOD")
+    is_method = "CALL" in call.opname and parts and parts[-1].opname == "LOAD_ATTR"
     return parts[-1].argval if is_method else None
 
 

@@ -1,18 +1,24 @@
-"""Whether a plain function is a blocking scenario or only builds an awaitable."""
+"""An async scenario runs on the event loop, and any other on a simulated thread."""
 
-import sqlite3
+import asyncio
 import threading
-from contextlib import closing
-from functools import partial
+from contextvars import ContextVar
+from functools import partial, wraps
 from unittest.mock import AsyncMock
 
 import pytest
 
-from etcd_pinwheel import Client
-from etcd_pinwheel.testing import SimulationError, simulate
+from etcd_pinwheel import AsyncClient, Client
+from etcd_pinwheel.testing import simulate
 
 pytestmark = pytest.mark.usefixtures("default_transport")
 run = partial(simulate, seed=0, size=1)
+user = ContextVar("user")
+
+
+async def read(cluster, default="ok"):
+    async with AsyncClient(cluster.endpoints) as etcd:
+        return await etcd.get("key") or default
 
 
 async def survives(fault):
@@ -20,124 +26,77 @@ async def survives(fault):
     return "ok"
 
 
-async def echo(value):
-    return value
-
-
-def direct(cluster):
-    return survives(cluster[0].stop())
-
-
-def through_a_variable(cluster):
-    coroutine = survives(
-        cluster[0].stop(),
-    )
-    return coroutine  # noqa: RET504
-
-
-def through_a_default(cluster, check=survives):
-    assert threading.current_thread() is threading.main_thread()
-    return check(cluster[0].stop())
+class Reader:
+    async def __call__(self, cluster):
+        return await read(cluster)
 
 
 def blocks_and_then_returns_a_coroutine(cluster):
-    cluster[0].stop()
-    coroutine = echo("alive" if cluster[0].is_alive else "ok")
-    return coroutine  # noqa: RET504
-
-
-def passes_on_a_result(cluster, check=echo):
-    return check(cluster.wait_for_leader().name and "ok")
-
-
-def passes_on_a_method(cluster, background=echo):
-    result = run_application(background, sleep=cluster.sleep)
-    return result  # noqa: RET504
-
-
-def run_application(_background, sleep):
-    return sleep(1) or "ok"
+    with Client() as etcd:
+        return read(cluster, etcd.get("key") or "ok")
 
 
 @pytest.mark.parametrize(
     "scenario",
     [
+        read,
+        partial(read, default="ok"),
+        lambda cluster: read(cluster),
+        Reader(),
         AsyncMock(return_value="ok"),
-        passes_on_a_method,
-        direct,
-        through_a_variable,
-        through_a_default,
         blocks_and_then_returns_a_coroutine,
-        passes_on_a_result,
     ],
 )
-def test_the_kind_of_a_scenario_is_guessed(scenario):
+def test_the_coroutine_of_any_scenario_is_awaited(scenario):
     assert run(scenario) == "ok"
 
 
-def test_a_function_that_only_seems_to_block_needs_the_argument():
-    def scenario(cluster):
-        fault = cluster[0].stop()
-        coroutine = survives(fault)
-        return coroutine  # noqa: RET504
+def test_only_an_async_function_runs_on_the_event_loop():
+    def plain(cluster):
+        return threading.current_thread()
 
-    with pytest.raises(TypeError, match="pass blocking=False"):
+    async def coroutine(cluster):
+        return threading.current_thread()
+
+    assert run(plain) is not threading.current_thread()
+    assert run(coroutine) is threading.current_thread()
+
+
+def test_a_coroutine_sees_the_variables_that_its_decorator_sets():
+    def as_alice(function):
+        @wraps(function)
+        def wrapper(cluster):
+            user.set("alice")
+            return function(cluster)
+
+        return wrapper
+
+    @as_alice
+    async def scenario(cluster):
+        return user.get()
+
+    assert run(scenario) == "alice"
+
+
+def test_a_function_that_passes_on_a_method_of_the_cluster_needs_the_argument():
+    def scenario(cluster):
+        return survives(cluster[0].stop())
+
+    with pytest.raises(TypeError, match="await"):
         run(scenario)
     assert run(scenario, blocking=False) == "ok"
 
 
-def test_an_error_from_running_on_another_thread_names_the_argument():
-    def scenario(cluster):
-        database.execute("select 1")
-        return checks[0]("ok")
-
-    checks = [echo]
-    with closing(sqlite3.connect(":memory:")) as database:
-        with pytest.raises(sqlite3.ProgrammingError, match="pass blocking=False"):
-            run(scenario)
-        assert run(scenario, blocking=False) == "ok"
-
-
-def test_a_function_that_only_seems_to_return_an_awaitable_needs_the_argument():
-    def scenario(cluster):
-        with Client() as etcd:
-            value = etcd.get("key") or "ok"
-        return echo(value)
-
-    with pytest.raises(SimulationError, match="pass blocking=True"):
-        run(scenario)
-    assert run(scenario, blocking=True) == "ok"
-
-
-def fail_with_a_client(cluster):
-    with Client() as etcd:
-        assert etcd.get("key")
-
-
-async def fail_as_a_task(cluster):
-    raise AssertionError
-
-
-@pytest.mark.parametrize(
-    ("scenario", "blocking"),
-    [
-        (fail_with_a_client, None),
-        (fail_as_a_task, None),
-        (lambda cluster: fail_as_a_task(cluster), False),
-    ],
-)
-def test_a_failure_that_no_guess_explains_does_not_name_the_argument(scenario, blocking):
-    with pytest.raises(AssertionError) as raised:
-        run(scenario, blocking=blocking)
-    assert "blocking=" not in raised.value.__notes__[-1]
+def test_with_the_argument_a_plain_function_can_create_tasks():
+    assert run(lambda cluster: asyncio.gather(read(cluster)), blocking=False) == ["ok"]
 
 
 @pytest.mark.parametrize(
     ("scenario", "blocking", "text"),
     [
-        (fail_as_a_task, True, "blocking=True requires a plain function"),
+        (read, True, "blocking=True requires a plain function"),
         (lambda cluster: None, False, "must return an awaitable; got None. Pass blocking=True"),
-        (direct, "no", "blocking must be True, False or None; got 'no'"),
+        (read, "no", "blocking must be True, False or None; got 'no'"),
     ],
 )
 def test_an_argument_that_contradicts_the_scenario_is_rejected(scenario, blocking, text):
