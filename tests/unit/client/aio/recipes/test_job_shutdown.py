@@ -80,21 +80,18 @@ async def timeout_outside(queue):
         await asyncio.Event().wait()
 
 
-async def timeout_in_a_caller(queue):
-    async with asyncio.timeout(HOUR), asyncio.timeout(1):
-        await hang(queue)
-
-
-@pytest.mark.parametrize("work", [timeout_inside, timeout_outside, timeout_in_a_caller])
-def test_a_timeout_is_an_attempt(harness, work):
+def test_a_timeout_inside_the_block_is_an_attempt(harness):
     with pytest.raises(TimeoutError):
-        harness.do(work(harness.queue(1)))
+        harness.do(timeout_inside(harness.queue(1)))
     assert harness.folders == FAILED
 
 
-def test_cancellation_within_a_pending_timeout_is_no_attempt(harness):
-    cancel(harness, harness.begin(timeout_outside(harness.queue(1))))
-    assert_unused(harness)
+def test_a_timeout_around_the_block_fails_the_job_in_the_end(harness):
+    for _ in range(MAX_UNCOUNTED_ATTEMPTS + 1):
+        assert harness.folders != FAILED
+        with pytest.raises(TimeoutError):
+            harness.do(timeout_outside(harness.queue(1)))
+    assert harness.folders == FAILED
 
 
 def test_awaiting_something_canceled_is_an_attempt(harness):
