@@ -21,7 +21,7 @@ DEFAULT_TIERS = $(PYTEST_OPTIONS) tests/contract tests/unit
 CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 15))' || \
 	{ echo "etcd-pinwheel needs Python 3.15 or newer: make PYTHON=python3.15 ..."; exit 1; }
 
-.PHONY: help demo test coverage etcds check fast docs docs-check lint mypy types format clean \
+.PHONY: help demo test coverage etcds check docs docs-check lint mypy types format clean \
 	bench-throughput bench-failover bench-cluster bench-membership bench-startup bench-memory \
 	bench-fleet bench-simulation bench-registry bench-store
 # Overlapping targets would starve each other's tests
@@ -49,8 +49,6 @@ etcds: $(STAMP)  ## build etcd 3.5 to 3.7 with Go, once
 	@$(BIN)/python -m benchmarks real-etcd 3.7 3.6 3.5
 
 check: lint mypy test  ## run this before every commit
-
-fast: test # the former name of the quick tests
 
 docs: $(DOCS)/.installed  ## build the guide and the API reference in build/site
 	NO_MKDOCS_2_WARNING=1 $(DOCS)/bin/mkdocs build --strict

@@ -18,7 +18,7 @@ AREAS = prove-client prove-releases prove-compat prove-frameworks prove-cli prov
 	prove-search prove-benchmarks prove-docs prove-packaging prove-types prove-versions prove-latest \
 	prove-windows prove-macos
 
-.PHONY: test-all integration prove combinations soak proofs releases versions $(STAGES) $(AREAS)
+.PHONY: test-all integration prove combinations soak $(STAGES) $(AREAS)
 $(STAGES) $(AREAS) soak: $(STAMP)
 
 test-all: test integration  ## all tests of the gate; needs etcd, Chromium and Wine
@@ -163,9 +163,3 @@ soak:  ## simulate SEEDS clusters from seed FIRST on (0: no end)
 
 combinations: etcds  ## every server, API, transport and balancer; takes hours
 	$(call two_passes,$(PYTEST) --all-combinations tests/integration tests/interop)
-
-# Former names
-releases: prove-releases
-versions: prove-versions
-proofs: prove-properties etcds
-	THOROUGH=1 $(PYTEST) tests/proofs
