@@ -20,11 +20,12 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from . import wheels
+from .lazy_imports import backport
 from .paths import ROOT
 
 VERSION = "3.14"
 """The newest Windows Python that the tests can get from conda-forge. The package requires a newer
-one, so pip has to ignore that requirement."""
+one, so pip has to ignore that requirement, and the tests run in a copy with backported imports."""
 EXTRAS = ("bench", "console", "metrics", "settings", "srv", "tracing")
 TOOLS = ("wine", "wineserver", "ld", "micromamba")
 SITECUSTOMIZE = Path(__file__).with_name("wine_sitecustomize.py")
@@ -120,10 +121,10 @@ class Windows:
         self.run(self.python, "-c", "import matplotlib.figure")
         stamp.write_text(digest)
 
-    def install_wheel(self):
+    def install_wheel(self, source):
         """Build the wheel and install it with the Windows pip, which checks its dependencies."""
         with tempfile.TemporaryDirectory() as scratch:
-            wheel = wheels.build(wheels.copy_source(Path(scratch, "source")), Path(scratch))
+            wheel = wheels.build(source, Path(scratch))
             for installed in self.home.glob("venv/Lib/site-packages/etcd_pinwheel*"):
                 shutil.rmtree(installed)  # much faster than pip under Wine
             pip = (self.python, "-m", "pip", "install", "--quiet", "--no-index")
@@ -181,10 +182,12 @@ def main():
     if missing := [tool for tool in TOOLS if not shutil.which(tool)]:
         sys.exit(f"not on the PATH: {', '.join(missing)}; see {Path(__file__).relative_to(ROOT)}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with Windows(arguments.python).running() as windows:
+    with tempfile.TemporaryDirectory() as scratch, Windows(arguments.python).running() as windows:
+        source = backport(wheels.copy_source(Path(scratch, "source")))
         windows.prepare()
-        windows.install_wheel()
-        return windows.run(windows.python, "-m", "pytest", *arguments.pytest_arguments, check=False)
+        windows.install_wheel(source)
+        pytest = (windows.python, "-m", "pytest", *arguments.pytest_arguments)
+        return windows.run(*pytest, cwd=source, check=False)
 
 
 if __name__ == "__main__":

@@ -11,14 +11,16 @@ import pytest
 
 import etcd_pinwheel
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.lazy_imports import backport
 from tests.support.paths import ROOT
 from tests.support.plugins.builds import prebuilt
+from tests.support.wheels import build, copy_source
 
 PACKAGE = Path(etcd_pinwheel.__file__).parent
 PROGRAM = Path(__file__).with_name("packed_program.py")
 FROZEN_PYTHON = ("python=3.14", "libpython=3.14", "pip")
 """PyInstaller needs a shared libpython, which conda-forge lacks for 3.15. So pip has to ignore the
-package's requirement."""
+package's requirement, and the wheel has backported imports."""
 
 
 @pytest.fixture(scope="module")
@@ -60,7 +62,8 @@ def frozen_program(directory: Path) -> Path:
     subprocess.run([*create, *channel, *FROZEN_PYTHON], check=True)
     python = home / "bin" / "python"
     install = [python, "-m", "pip", "install", "--quiet", "--ignore-requires-python"]
-    packages = ["--constraint=constraints.txt", "pyinstaller", "--editable=.[settings]"]
+    wheel = build(backport(copy_source(directory / "source")), directory)
+    packages = ["--constraint=constraints.txt", "pyinstaller", f"{wheel}[settings]"]
     subprocess.run([*install, *packages], cwd=ROOT, check=True)
     subprocess.run(
         [python, "-m", "PyInstaller", "--log-level=ERROR", PROGRAM],
