@@ -64,7 +64,7 @@ def test_a_job_keeps_its_attempt_count(name: str, etcd: Client) -> None:
     queue = etcd.queue(name, max_attempts=3)
     with queue.take(**TAKE) as job:
         assert (job.text, job.attempts) == (name, 3)
-        job.give_back()
+        job.nack()
     assert (queue.count(), queue.failed.count()) == (0, 1)
 
 

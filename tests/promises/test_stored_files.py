@@ -1,19 +1,16 @@
-"""Pickles, cache files and client configuration that a release wrote are still readable."""
+"""Cache files and client configuration that a release wrote are still readable."""
 
-import pickle
 import socket
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-import etcd_pinwheel
 from etcd_pinwheel import Client, Config, balancers
 from tests.support.promises.stored_clusters import (
     ARCHIVES,
     WEB_INSTANCES,
     Archive,
-    describe,
     instances_of,
 )
 
@@ -32,29 +29,12 @@ def offline() -> Iterator[Client]:
             yield etcd
 
 
-@pytest.mark.parametrize(
-    ("stored", "name"),
-    [(release, name) for release, each in ARCHIVES.items() for name in each.expected["pickles"]],
-    indirect=["stored"],
-    scope="module",
-)
-def test_a_pickle_loads(stored: Archive, name: str, files: Path) -> None:
-    value = pickle.loads((files / "pickles" / f"{name}.pickle").read_bytes())
-    expected = stored.expected["pickles"][name]
-    assert type(value) is (getattr(etcd_pinwheel, name, None) or getattr(balancers, name))
-    assert describe(value, expected) == expected
-    # These fail if a field was added since the release and unpickling leaves it unset
-    assert repr(value)
-    assert str(value)
-    assert pickle.dumps(value)
-
-
 def test_settings_load_from_the_cache_file(files: Path, offline: Client) -> None:
     with offline.settings(
         "billing",
         env="prod",
         inherits=["common"],
-        copy=files / "billing.json",
+        cache_file=files / "billing.json",
         resolve=str.upper,
         report=False,
     ) as settings:
@@ -65,7 +45,7 @@ def test_settings_load_from_the_cache_file(files: Path, offline: Client) -> None
 
 
 def test_a_service_loads_from_the_cache_file(files: Path, offline: Client) -> None:
-    with offline.services("web", copy=files / "web.json") as web:
+    with offline.services("web", cache_file=files / "web.json") as web:
         assert web.source == "copy"
         assert instances_of(web) == WEB_INSTANCES
         assert web.pick().stale
@@ -79,8 +59,9 @@ def test_the_toml_configuration_loads(files: Path) -> None:
     ]
     assert (config.timeout, config.retry, config.keepalive_time) == (25.0, "exactly_once", None)
     assert (config.transport, config.max_concurrent_retries) == ("http2", 64)
-    options = config.balancer_options
-    assert (len(options), options["trial_within"], options["eject_after"]) == (14, 1.5, 3)
+    # The file also sets trial_within, which has no effect but must not be rejected
+    assert "trial_within" in (files / "client.toml").read_text("utf-8")
+    assert balancers.HealthAwareOptions.of(config.balancer_options).eject_after == 3
 
 
 def test_the_yaml_and_json_configurations_load(tmp_path: Path) -> None:

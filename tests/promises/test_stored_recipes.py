@@ -81,7 +81,7 @@ def test_a_settings_cache_file(stored: Path) -> None:
     copy = stored / "billing.json"
     with (
         Client("127.0.0.1:1", timeout=0.1) as etcd,
-        etcd.settings("billing", env="prod", copy=copy) as settings,
+        etcd.settings("billing", env="prod", cache_file=copy) as settings,
     ):
         assert settings.source == "copy"
         assert plain(settings.current) == {**IN_FORCE, "region": "eu"}

@@ -1,18 +1,19 @@
-"""Public names outside Python signatures: extras, driver options, routes and protobuf names."""
+"""Public names outside Python signatures: extras, driver options and protobuf names."""
 
 import tomllib
 import warnings
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import etcd_pinwheel
 
+CHECKOUT = Path(etcd_pinwheel.__file__).parents[2]
+"""The source tree of the imported package. While recording, it is the release's."""
+
 
 def project_table() -> dict[str, Any]:
-    """Return ``[project]`` from the pyproject.toml next to the imported package."""
-    path = Path(etcd_pinwheel.__file__).parents[2] / "pyproject.toml"
-    return tomllib.loads(path.read_text("utf-8"))["project"]
+    """Return ``[project]`` from the imported package's pyproject.toml."""
+    return tomllib.loads((CHECKOUT / "pyproject.toml").read_text("utf-8"))["project"]
 
 
 def extras() -> list[str]:
@@ -56,36 +57,6 @@ def torchrun_options() -> list[str]:
     return sorted(options.requested)
 
 
-def console_routes() -> list[str]:
-    """Return the console's routes as ``METHOD /path``, expanded for every screen and action."""
-    from etcd_pinwheel.console import console
-    from etcd_pinwheel.console.access.sessions import Sessions
-
-    mounted = console(lambda request: None, write=True).routes
-    login = Sessions.__new__(Sessions).routes()  # skips __init__, which creates a client
-    return sorted(
-        f"{method} {path}"
-        for route in (*mounted, *login)
-        for method in route.methods - {"HEAD"}
-        for path in _expand(method, route.path)
-    )
-
-
-def _expand(method: str, template: str) -> Iterator[str]:
-    from etcd_pinwheel.console.screens import SCREENS
-
-    if "{screen}" not in template:
-        yield template
-        return
-    for screen_name, screen in SCREENS.items():
-        path = template.replace("{screen}", screen_name)
-        if "{name}" in path:
-            names = screen.reads if method == "GET" else {*screen.previews, *screen.actions}
-            yield from (path.replace("{name}", name) for name in names)
-        else:
-            yield path
-
-
 def etcdrpc_names() -> list[str]:
     """Return the messages, stubs and protoc module names in ``compat.etcd3.etcdrpc``."""
     from etcd_pinwheel.compat.etcd3 import etcdrpc
@@ -94,7 +65,6 @@ def etcdrpc_names() -> list[str]:
 
 
 NAME_LISTS = {
-    "console routes": console_routes,
     "etcdrpc names": etcdrpc_names,
     "extras": extras,
     "tooz options": tooz_options,

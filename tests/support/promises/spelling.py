@@ -9,6 +9,7 @@ import inspect
 import sys
 import types
 import typing
+from annotationlib import Format, get_annotations
 from collections import ChainMap
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -18,6 +19,7 @@ from typing import Any
 
 BARE = {"builtins", "typing", "collections.abc", "types"}
 """Modules whose names are written without the module."""
+TYPE_VARIABLES = (typing.TypeVar, typing.TypeVarTuple, typing.ParamSpecArgs, typing.ParamSpecKwargs)
 
 
 class Names(ChainMap[str, Any]):
@@ -25,6 +27,8 @@ class Names(ChainMap[str, Any]):
 
     def __getitem__(self, name: str) -> Any:
         value = super().__getitem__(name)
+        if isinstance(value, types.LazyImportType):
+            return value.resolve()
         return evaluate(value, self) if isinstance(value, str) else value  # an alias in quotes
 
     def within(self, *definitions: Any) -> Names:
@@ -48,13 +52,25 @@ def _names_for_checkers(module: types.ModuleType) -> dict[str, Any]:
     return names
 
 
+def signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    """Return a signature with annotations as text, which may use names that only checkers see."""
+    return inspect.signature(function, annotation_format=Format.STRING)
+
+
+def annotations_of(owner: type | types.ModuleType) -> dict[str, str]:
+    """Return the annotations of a class or module as text."""
+    return get_annotations(owner, format=Format.STRING)
+
+
 def evaluate(annotation: Any, names: Names) -> Any:
     """Return the type that an annotation stands for."""
     if isinstance(annotation, typing.ForwardRef):
         annotation = annotation.__forward_arg__
     if annotation is inspect.Parameter.empty:
         return Any
-    return eval(annotation, {}, names) if isinstance(annotation, str) else annotation
+    while isinstance(annotation, str):  # an annotation in quotes is a string within a string
+        annotation = eval(annotation, {}, names)
+    return annotation
 
 
 def is_ours(value: Any) -> bool:
@@ -69,12 +85,14 @@ class Spelling:
     """The public name of each class, by the id of the class."""
 
     def type(self, value: Any) -> str:
+        if isinstance(value, typing.TypeAliasType):
+            return self.type(value.__value__)
         origin, arguments = typing.get_origin(value), typing.get_args(value)
         if value is None or value is types.NoneType:
             return "None"
         if value is types.TracebackType:
             return "TracebackType"  # it calls itself otherwise
-        if value is Ellipsis:
+        if value is Ellipsis or isinstance(value, typing.ParamSpec):
             return "..."
         if isinstance(value, list):  # the parameters of a callable
             return f"[{', '.join(map(self.type, value))}]"
@@ -86,7 +104,7 @@ class Spelling:
             return f"Literal[{', '.join(map(repr, arguments))}]"
         if arguments and not is_ours(origin):
             return f"{self.type(origin)}[{', '.join(map(self.type, arguments))}]"
-        if isinstance(value, typing.TypeVar | typing.ParamSpec | typing.TypeVarTuple):
+        if isinstance(value, TYPE_VARIABLES):
             return "Any"
         if is_ours(value) or not value.__module__:  # messages of protobuf have no module
             return "Any"
@@ -95,7 +113,7 @@ class Spelling:
 
     def signature(self, function: Callable[..., Any], names: Names, *, bound: bool = False) -> str:
         """Write the parameters and the result; a ``bound`` method is written without self."""
-        signature, names = inspect.signature(function), names.within(function)
+        signature, names = signature_of(function), names.within(function)
         parameters = list(_keywords_unpacked(signature, names))[bound:]
         written = []
         keywords_only = False
@@ -134,6 +152,6 @@ def _keywords_unpacked(signature: inspect.Signature, names: Names) -> Iterator[i
             yield parameter.replace(annotation=annotation)
             continue
         (table,) = typing.get_args(annotation)
-        for name, each in table.__annotations__.items():
+        for name, each in annotations_of(table).items():
             kind = evaluate(each, names_of(table.__module__))
             yield inspect.Parameter(name, parameter.KEYWORD_ONLY, default=object(), annotation=kind)

@@ -1,8 +1,9 @@
 """The public surface of a release, as data: names, signatures, settings, commands, flags, fixtures.
 
-    python -m tests.support.promises.surface 68782b6    # writes tests/promises/surface-68782b6.json
+    python -m tests.support.promises.surface <commit>    # replaces tests/promises/surface.json
 
-Freeze releases only. The recorder reads the revision's own code, exported with ``git archive``.
+Record releases only. The recorder reads the commit's own code, exported with ``git archive``, and
+keeps the names and members that its API index lists.
 
 A class is a table: ``class`` lists its public bases, ``()`` is its constructor, and the other rows
 are attributes with their types and methods with their signatures. Inherited rows are in the table
@@ -23,20 +24,20 @@ import textwrap
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
-from functools import cached_property
+from functools import cache, cached_property
 from importlib import import_module
-from pathlib import Path
 from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any, TypeAlias, get_args, get_origin, get_overloads
 
 from tests.support.paths import PROMISES
 
-from .interfaces import NAME_LISTS, project_table
-from .spelling import Names, Spelling, evaluate, is_ours, names_of
+from .interfaces import CHECKOUT, NAME_LISTS, project_table
+from .spelling import Names, Spelling, annotations_of, evaluate, is_ours, names_of, signature_of
 
 Table: TypeAlias = dict[str, Any]
 
+RECORD = PROMISES / "surface.json"
 COMPAT = "etcd_pinwheel.compat.etcd3"
 COMPAT_SUBMODULES = {
     f"{COMPAT}.client": "Alarm Endpoint Etcd3Client EtcdTokenCallCredentials KVMetadata "
@@ -60,9 +61,10 @@ MODULES = (
     "etcd_pinwheel",
     "etcd_pinwheel.balancers",
     "etcd_pinwheel.client.errors",
-    "etcd_pinwheel.client.generations",
-    "etcd_pinwheel.server_stub.local",
     "etcd_pinwheel.client.balancing",
+    "etcd_pinwheel.client.interceptors",
+    "etcd_pinwheel.testing",
+    "etcd_pinwheel.server_stub.local",
     "etcd_pinwheel.console",
     COMPAT,
     *COMPAT_SUBMODULES,
@@ -74,10 +76,6 @@ SYNTAX = {
     *("__bool__", "__eq__", "__ne__", "__lt__", "__gt__"),
 }
 """Methods behind syntax, which are public where a class of the package defines them."""
-ALIASES = {"BalancingPolicy", "client", "policy_of"}
-"""Second names of objects that the frozen tables record under another name."""
-INTERNAL = {"end", "forget", "tell"}
-"""Methods that only the package calls, although their names have no underscore."""
 
 OVERLOAD = " overload "
 """Between a method's name and the number of one of the ways to call it, for type checkers."""
@@ -92,20 +90,44 @@ def read_modules() -> Table:
     modules = {name: import_module(name) for name in MODULES}
     public = {}
     for module in reversed(modules.values()):  # the shortest name wins
-        for name in sorted(public_names(module), key=lambda name: name not in ALIASES):
+        for name in public_names(module):
             public[id(getattr(module, name))] = prefix_of(module.__name__) + name
     reader = Reader(Spelling(public))
     return {name: reader.module(module) for name, module in modules.items()}
 
 
+@cache
+def api_index() -> dict[str, set[str]]:
+    """Return each name in the API index, with the members and fields that are listed for it."""
+    text = (CHECKOUT / "docs" / "reference" / "api.md").read_text("utf-8")
+    index: dict[str, set[str]] = {}
+    for entry in text.split("\n- ")[1:]:
+        heading = entry.partition("\n")[0]
+        names = re.findall(r"\[\*\*`(\w+)`", heading) or re.findall(r"^\[`(\w+)", heading)
+        constructor = "".join(re.findall(r"`\((.*?)\)`", heading))
+        members = {*re.findall(r"`(\w+)", entry), *re.findall(r"\w+", constructor)}
+        for name in names:
+            index.setdefault(name, set()).update(members)
+    return index
+
+
 def public_names(module: ModuleType) -> list[str]:
-    """Return ``__all__``, or the public names that come from the package."""
+    """Return python-etcd3's names in a compat module, and those of the API index in any other."""
+    if module.__name__ == COMPAT:
+        return sorted(module.__all__)
     if listed := COMPAT_SUBMODULES.get(module.__name__):
         return sorted(name for name in listed.split() if hasattr(module, name))
-    names = getattr(module, "__all__", None) or [
-        name for name in dir(module) if name[0] != "_" and is_ours(getattr(module, name))
-    ]
-    return sorted(names)
+    exported = getattr(module, "__all__", None) or dir(module)
+    return sorted(name for name in exported if name in api_index())
+
+
+def is_public_member(kind: type, name: str) -> bool:
+    """Return whether an application may use a member of a class."""
+    if name.startswith("_"):
+        return name in SYNTAX
+    if kind.__module__.startswith(COMPAT):
+        return name not in COMPAT_INTERNAL
+    return any(name in api_index().get(each.__name__, ()) for each in kind.__mro__)
 
 
 def prefix_of(module: str) -> str:
@@ -138,8 +160,8 @@ class Reader:
             return self._class(value)
         if inspect.isfunction(value):
             return self._spelling.signature(value, names_of(value.__module__))
-        home = _home(name, value)  # a module that only passes it on has no annotation
-        declared = evaluate(import_module(home).__annotations__[name], names_of(home))
+        home = _declaring_module(name, value)
+        declared = evaluate(annotations_of(home)[name], names_of(home.__name__))
         return self._spelling.type(*get_args(declared) or [type(value)])  # without Final
 
     def _class(self, kind: type, path: tuple[type, ...] = ()) -> Table:
@@ -148,25 +170,25 @@ class Reader:
         bases = [base for base in kind.__mro__[1:] if not self._is_private(base)]
         table: Table = {"class": ", ".join(map(self._spelling.type, bases))}
         if issubclass(kind, Enum):
-            table |= {name: f"= {member.value!r}" for name, member in kind.__members__.items()}
+            table |= {member.name: f"= {member.value!r}" for member in kind}
         elif len(path) == 1 and (constructor := self._constructor(kind)):
             table["()"] = constructor
         ours = [each for each in reversed(kind.__mro__) if is_ours(each)]
         attributes = {
             name: (annotation, names_of(each.__module__).within(each))
             for each in ours
+            if each.__module__ in sys.modules  # a class that names another module has no source
             for name, annotation in reversed(list(attributes_of(each)))
         }
-        internal = INTERNAL | COMPAT_INTERNAL if kind.__module__.startswith(COMPAT) else INTERNAL
         for name in sorted({name for each in ours for name in vars(each)} | attributes.keys()):
-            if name in {*table, *internal} or (name[0] == "_" and name not in SYNTAX):
+            if name in table or not is_public_member(kind, name):
                 continue
             value = inspect.getattr_static(kind, name, None)
             if name in attributes:
                 table[name] = self._type(*attributes[name], path)
             elif isinstance(value, property | cached_property):
                 getter = value.fget if isinstance(value, property) else value.func
-                returned = inspect.signature(getter).return_annotation
+                returned = signature_of(getter).return_annotation
                 table[name] = self._type(returned, names_of(getter.__module__).within(*ours), path)
             elif callable(method := getattr(kind, name)):
                 table |= self._method(method, name, path)
@@ -176,17 +198,17 @@ class Reader:
         """Describe a method, and the class of its result if that has no public name."""
         owner = next(each for each in path[-1].__mro__ if name in vars(each))
         names = names_of(inspect.unwrap(method).__module__, owner.__module__).within(owner, method)
-        is_bound = not inspect.ismethod(method) and "self" in inspect.signature(method).parameters
+        is_bound = not inspect.ismethod(method) and "self" in signature_of(method).parameters
         signature = self._spelling.signature(method, names, bound=is_bound)
         if self._is_awaited(method, path[0]):
             signature = f"async {signature}"
-        signature = re.sub(r"^(.*)Coroutine\[Any, Any, (.*)\]$", r"async \1\2", signature)
+        signature = re.sub(r"^(.* -> )Coroutine\[Any, Any, (.*)\]$", r"async \1\2", signature)
         table: Table = {name: signature}
         for number, overload in enumerate(get_overloads(inspect.unwrap(method)), 1):
             called = self._spelling.signature(overload, names, bound=is_bound)
             prefix = "async " if inspect.iscoroutinefunction(overload) else ""
             table[f"{name}{OVERLOAD}{number}"] = prefix + called
-        returned = evaluate(inspect.signature(method).return_annotation, names)
+        returned = evaluate(signature_of(method).return_annotation, names)
         if self._is_private(returned) and returned not in path:
             its_class = self._class(returned, path)
             if its_class.keys() - {"class", *SYNTAX}:  # more than an iterator
@@ -195,7 +217,7 @@ class Reader:
 
     def _is_awaited(self, method: Any, kind: type) -> bool:
         """Return whether it is a coroutine function, or a flow that an async client runs."""
-        operation = inspect.signature(inspect.unwrap(method)).return_annotation
+        operation = signature_of(inspect.unwrap(method)).return_annotation
         is_operation = str(operation).startswith("Flow[")
         return inspect.iscoroutinefunction(method) or (
             is_operation and kind.__name__.startswith("Async")
@@ -204,7 +226,7 @@ class Reader:
     def _type(self, annotation: Any, names: Names, path: tuple[type, ...]) -> Table | str:
         found = evaluate(annotation, names)
         if inspect.isroutine(found):  # the attribute is the result of a function
-            returned = inspect.signature(found).return_annotation if is_ours(found) else Any
+            returned = signature_of(found).return_annotation if is_ours(found) else Any
             found = evaluate(returned, names)
         found = _arguments_of_bases(path[-1]).get(found, found)
         if self._is_private(found) and found.__module__.startswith(COMPAT):
@@ -219,7 +241,7 @@ class Reader:
         if not is_ours(kind.__init__) or is_protocol(kind):
             return ""
         names = names_of(kind.__init__.__module__).within(*kind.__mro__)
-        for parameter in inspect.signature(kind).parameters.values():
+        for parameter in signature_of(kind).parameters.values():
             kind_of_argument = evaluate(parameter.annotation, names)
             if parameter.name[0] == "_" or self._is_private(kind_of_argument):
                 return ""
@@ -274,46 +296,32 @@ def _attributes_set_by(method: ast.FunctionDef) -> Iterator[tuple[str, str]]:
                         yield name, "Any"
 
 
-# The rest of the surface
-
-
-def homes() -> Table:
-    """Return the modules that define public names, since editors insert imports from them."""
-    found: dict[str, set[str]] = {}
-    for module in map(import_module, MODULES):
-        for name in public_names(module):
-            value = getattr(module, name)
-            if not inspect.ismodule(value) and hasattr(
-                sys.modules[home := _home(name, value)], name
-            ):
-                found.setdefault(home, set()).add(name)
-    return {home: " ".join(sorted(names)) for home, names in sorted(found.items())}
-
-
-def _home(name: str, value: Any) -> str:
-    """Find the module of a class or function, or the one that annotates a constant."""
-    if is_ours(value) and (inspect.isclass(value) or inspect.isfunction(value)):
-        return str(value.__module__)
+def _declaring_module(name: str, value: Any) -> ModuleType:
+    """Return the module that annotates a constant, rather than one that only exports it."""
     return next(
-        module.__name__
-        for module in list(sys.modules.values())
-        if module.__name__.startswith("etcd_pinwheel.")
-        and name in vars(module).get("__annotations__", {})
+        module
+        for module_name, module in list(sys.modules.items())
+        if module_name.startswith("etcd_pinwheel.")
         and vars(module).get(name) is value
+        and name in annotations_of(module)
     )
+
+
+# The rest of the surface
 
 
 def shown_paths() -> Table:
     """Return the modules in the examples, the README and the pages, with the names shown there."""
-    place = Path(import_module("etcd_pinwheel").__file__ or "").parents[2]
     pages = [
-        place / "README.md",
-        *(place / "docs").rglob("*.md"),
-        *(place / "examples").rglob("*.py"),
+        CHECKOUT / "README.md",
+        *(CHECKOUT / "docs").rglob("*.md"),
+        *(CHECKOUT / "examples").rglob("*.py"),
     ]
     found: dict[str, set[str]] = {}
     for page in pages:
-        for module, name in paths_in(page.read_text("utf-8")):
+        # Readers do not see the private paths in mkdocstrings' directives
+        text = re.sub(r"(?m)^::: .*", "", page.read_text("utf-8"))
+        for module, name in paths_in(text):
             with suppress(AttributeError, ImportError):  # loggers and TOML tables match, too
                 resolve_name(f"{module}.{name}")
                 found.setdefault(module, set()).add(name)
@@ -392,7 +400,6 @@ def everything() -> Table:
         "entry points": entry_points(),
         "flags": flags(),
         "flags of restore": flags("restore"),
-        "homes": homes(),
         "pytest fixtures": fixtures(),
         "shown paths": shown_paths(),
         "variables": variables(),
@@ -417,18 +424,22 @@ def without_inherited(surface: Table) -> Table:
     return {name: own(table) for name, table in surface.items()}
 
 
+def record(commit: str) -> None:
+    """Replace the record with the surface of a commit."""
+    with tempfile.TemporaryDirectory() as place:
+        archive = subprocess.check_output(["git", "archive", commit])
+        subprocess.run(["tar", "x", "-C", place], input=archive, check=True)
+        environment = {**os.environ, "PYTHONPATH": f"{place}/src"}
+        command = [sys.executable, "-m", __spec__.name]
+        RECORD.write_bytes(subprocess.check_output(command, env=environment))
+
+
 def main() -> None:
-    """Write the surface of each given revision, or print that of the present package."""
-    if not (revisions := sys.argv[1:]):
+    """Record the given commit, or print the surface of the imported package."""
+    if commits := sys.argv[1:]:
+        record(*commits)
+    else:
         print(json.dumps(without_inherited(everything()), indent=1))
-        return
-    for revision in revisions:
-        path = PROMISES / f"surface-{revision}.json"
-        with tempfile.TemporaryDirectory() as place:
-            subprocess.run(f"git archive {revision} | tar x -C {place}", shell=True, check=True)
-            command = [sys.executable, "-m", "tests.support.promises.surface"]
-            environment = {**os.environ, "PYTHONPATH": f"{place}/src"}
-            path.write_bytes(subprocess.check_output(command, env=environment))
 
 
 if __name__ == "__main__":

@@ -13,7 +13,8 @@ from .surface import COMPAT, MODULES, OVERLOAD, Table, prefix_of
 
 HEAD: Final = """
 # mypy: disable-error-code=type-arg
-import abc, contextlib, datetime, enum, os, pathlib, random, signal
+import _asyncio, abc, asyncio, collections, concurrent.futures, contextlib
+import datetime, enum, os, pathlib, random, signal
 import grpc, opentelemetry.trace, prometheus_client.registry
 import starlette.applications, starlette.requests, tenacity
 from collections.abc import *
@@ -22,14 +23,12 @@ from types import EllipsisType as ellipsis
 from typing import *
 
 from etcd_pinwheel import *
-from etcd_pinwheel import balancers, console
-from etcd_pinwheel.client import balancing, errors, generations
+from etcd_pinwheel import balancers, console, testing
+from etcd_pinwheel.client import balancing, errors, interceptors
 from etcd_pinwheel.server_stub import local
 """
 UNKNOWN: Final = "errors.Code"
 """``client.errors`` imports this name but does not export it to type checkers."""
-NOT_EXPORTED: Final = ("errors.escape_line", "local.lazy_attributes")
-"""Functions that a public module imports for its own use."""
 OPEN_UNIONS: Final = ("RequestAwareEvent", "RequestAwareAction")
 """The balancer interface may gain events and their actions, so programs use these by name."""
 
@@ -45,8 +44,6 @@ def typed_program(surface: Table) -> str:
             continue
         for name, row in surface.get(module, {}).items():
             written = prefix_of(module) + name
-            if written in NOT_EXPORTED:
-                continue
             if isinstance(row, dict):
                 lines += [f"def _(it: {written}) -> None:", *_uses("it", row, written)]
                 if constructor := row.get("()"):
