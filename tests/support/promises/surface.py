@@ -106,6 +106,8 @@ def api_index() -> dict[str, set[str]]:
         names = re.findall(r"\[\*\*`(\w+)`", heading) or re.findall(r"^\[`(\w+)", heading)
         constructor = "".join(re.findall(r"`\((.*?)\)`", heading))
         members = {*re.findall(r"`(\w+)", entry), *re.findall(r"\w+", constructor)}
+        if constructor:
+            members.add("()")
         for name in names:
             index.setdefault(name, set()).update(members)
     return index
@@ -127,6 +129,8 @@ def is_public_member(kind: type, name: str) -> bool:
         return name in SYNTAX
     if kind.__module__.startswith(COMPAT):
         return name not in COMPAT_INTERNAL
+    if name == "()":  # test doubles raise our exceptions, whose constructors the index omits
+        return issubclass(kind, BaseException) or name in api_index()[kind.__name__]
     return any(name in api_index().get(each.__name__, ()) for each in kind.__mro__)
 
 
@@ -238,7 +242,7 @@ class Reader:
 
     def _constructor(self, kind: type) -> str:
         """Write the constructor, or nothing if it takes objects that only the package has."""
-        if not is_ours(kind.__init__) or is_protocol(kind):
+        if not is_ours(kind.__init__) or is_protocol(kind) or not is_public_member(kind, "()"):
             return ""
         names = names_of(kind.__init__.__module__).within(*kind.__mro__)
         for parameter in signature_of(kind).parameters.values():
