@@ -67,7 +67,7 @@ prove-releases: etcds  ## the client against etcd 3.6 and 3.4
 prove-compat: etcds  ## python-etcd3's interface and its own test suites
 	$(PYTEST) tests/integration/compat tests/interop/python_etcd3
 
-RELEASED_PROGRAMS = tests/promises/test_former_programs.py
+RELEASED_PROGRAMS = tests/promises/test_released_programs.py
 prove-frameworks: etcds  ## web frameworks, containers, tooz and torchrun
 	$(PYTEST) tests/interop/frameworks tests/interop/drivers
 	$(PYTEST) $(RELEASED_PROGRAMS) -k integration_page_passes
@@ -106,7 +106,7 @@ prove-benchmarks: etcds  ## a short run of each benchmark
 
 prove-docs: etcds docs-check  ## runbooks, examples and comparisons with other clients
 	$(PYTEST) tests/project/docs tests/interop/operations
-	$(PYTEST) $(RELEASED_PROGRAMS) -k example_passes
+	$(PYTEST) $(RELEASED_PROGRAMS) -k released_example
 
 prove-packaging:  ## every way to install or bundle the package
 	$(PYTEST) tests/project/test_wheel.py tests/proofs/packaging

@@ -1,7 +1,7 @@
 """The location of the examples and integration pages that tests run.
 
 tests/promises sets the environment variables ``EXAMPLES`` and ``INTEGRATION_DOCS`` to run the same
-tests on the files of an earlier release.
+tests on the files of the last release.
 """
 
 import os

@@ -58,13 +58,13 @@ def expire(etcd: Client, key: str) -> None:
 def test_the_page_runs(
     etcd: Client, shared_endpoint: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    exec(pages.block("tooz.md", "python", [shared_endpoint]), {})
+    exec(pages.block("tooz", "python", [shared_endpoint]), {})
     assert capsys.readouterr().out == "leading\nb'host-1'\n"
 
 
 def test_the_page_has_all_options() -> None:
     ignored = {"api_version"}  # only the section on migrating mentions it
-    assert pages.options("tooz.md") == set(NAMES) - ignored
+    assert pages.options("tooz") == set(NAMES) - ignored
 
 
 # URLs
@@ -131,7 +131,7 @@ def test_tls_and_a_user_with_the_permissions_of_the_page(secured: Secured, start
         f"driver:{quote(secured.password, safe='')}@{secured.endpoint}?ca_cert={secured.ca}"
         f"&cert_cert={secured.signed.certificate_file}&cert_key={secured.signed.key_file}"
     )
-    exec(pages.block("tooz.md", "python", [at]).replace("?timeout", "&timeout"), {})
+    exec(pages.block("tooz", "python", [at]).replace("?timeout", "&timeout"), {})
     tls = {"cert": secured.signed.certificate_file, "key": secured.signed.key_file}
     login = {"username": "root", "password": secured.password}
     with Client(secured.endpoint, ca=secured.ca, **tls, **login) as root:

@@ -83,12 +83,12 @@ Launch = Callable[..., Agent]
 @pytest.fixture
 def launch(tmp_path: Path, variables: dict[str, str]) -> Iterator[Launch]:
     """Runs the page's command, with some of its flags replaced."""
-    program = pages.block("torchrun.md", "python", [])
+    program = pages.block("torchrun", "python", [])
     (tmp_path / program.partition("\n")[0].removeprefix("# ")).write_text(program)
     agents: list[Agent] = []
 
     def launch(endpoints: list[str], *flags: str) -> Agent:
-        line = pages.block("torchrun.md", "sh", endpoints).replace("\\\n", "")
+        line = pages.block("torchrun", "sh", endpoints).replace("\\\n", "")
         *command, script = shlex.split(line)
         log = tmp_path / f"agent-{len(agents)}.log"
         agents.append(Agent([*command, *flags, script], log, variables))

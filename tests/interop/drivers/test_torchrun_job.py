@@ -68,7 +68,7 @@ print(*sorted(set(sys.modules) - before))
 
 
 def test_the_page_has_all_options() -> None:
-    assert pages.options("torchrun.md") == {*SETTINGS, "ttl", "prefix", "read_timeout", "protocol"}
+    assert pages.options("torchrun") == {*SETTINGS, "ttl", "prefix", "read_timeout", "protocol"}
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.process
 
 FASTAPI, FLASK, DJANGO = Page("fastapi"), Page("flask"), Page("django")
-GUNICORN_HOOKS = Page("../client/web-servers").files["gunicorn.conf.py"]
+GUNICORN_HOOKS = Page("gunicorn").files["gunicorn.conf.py"]
 
 
 def answer(address: str) -> dict[str, Any]:

@@ -12,7 +12,7 @@ from etcd_pinwheel.cli.tools.cluster.parsing import VERBS
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.paths import ROOT
 from tests.support.promises.commands import commands
-from tests.support.promises.programs import archived_pages, untested
+from tests.support.promises.programs import archived
 
 PAGE = (ROOT / "docs" / "tools" / "command-line.md").read_text()
 
@@ -24,10 +24,9 @@ def first_session(page: str) -> str:
     return block[1]
 
 
-ARCHIVED = {
-    release: text for release, path, text in archived_pages() if path.endswith("/command-line.md")
-}
-VERSIONS = {"today": PAGE, **untested(ARCHIVED, [PAGE], first_session)}
+VERSIONS = {"today": PAGE}
+if first_session(released := archived()["docs/tools/command-line.md"]) != first_session(PAGE):
+    VERSIONS["released"] = released
 
 
 def names_in_table(head: str) -> list[str]:

@@ -3,19 +3,14 @@
 import os
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 from etcd_pinwheel import Config
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.examples import EXAMPLES
-from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.process
-
-RELEASED = ROOT / "tests" / "promises" / "programs-15d47e6"
-"""The examples of an earlier release, which have to run unchanged."""
 
 SAID = {
     "first_steps.py": ["b'red' since", "b'fruit/lemon' = b'yellow'", "deleted 2", "gone: True"],
@@ -25,12 +20,11 @@ SAID = {
 }
 
 
-@pytest.mark.parametrize("folder", [EXAMPLES, RELEASED], ids=lambda folder: folder.name)
 @pytest.mark.parametrize("example", SAID)
-def test_example(example: str, folder: Path, server: LocalMember) -> None:
+def test_example(example: str, server: LocalMember) -> None:
     environ = {**os.environ, "ETCD_PINWHEEL_ENDPOINTS": server.endpoint}
     done = subprocess.run(
-        [sys.executable, "-W", "error", str(folder / example)],
+        [sys.executable, "-W", "error", str(EXAMPLES / example)],
         env=environ,
         capture_output=True,
         text=True,
@@ -42,8 +36,7 @@ def test_example(example: str, folder: Path, server: LocalMember) -> None:
         assert words in done.stdout
 
 
-@pytest.mark.parametrize("folder", [EXAMPLES, RELEASED], ids=lambda folder: folder.name)
-def test_the_example_of_a_file(folder: Path) -> None:
-    config = Config.from_toml(folder / "client.toml")
+def test_the_example_of_a_file() -> None:
+    config = Config.from_toml(EXAMPLES / "client.toml")
     assert config.timeout == 3.0
     assert [endpoint.url for endpoint in config.endpoints] == ["http://127.0.0.1:2379"]

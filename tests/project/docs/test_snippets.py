@@ -19,7 +19,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.markdown import with_endpoint
 from tests.support.paths import ROOT
-from tests.support.promises.programs import archived_pages, needs_a_framework, untested
+from tests.support.promises.programs import FRAMEWORK_PAGES, archived
 
 DOCS = ROOT / "docs"
 SECTIONS = (
@@ -41,16 +41,15 @@ GUIDE = [
 HOME = ROOT / "README.md", ROOT / "docs" / "index.md"
 PAGES = {str(page.relative_to(ROOT)): page.read_text() for page in (*HOME, *GUIDE)}
 BLOCK = re.compile(r"^```(python|toml|yaml(?=\n# \w+\.yaml))\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-ARCHIVED_PAGES = {
-    f"{release}:{path}": text
-    for release, path, text in archived_pages()
-    if not needs_a_framework(path)
-} | {
-    str(page.relative_to(ROOT)): page.read_text()
-    for page in sorted((ROOT / "tests" / "promises").rglob("*.md"))
+CURRENT_CODE = [BLOCK.findall(text) for text in PAGES.values()]
+RELEASED_PAGES = {
+    f"released:{path}": text
+    for path, text in archived().items()
+    if path.endswith(".md")
+    and path not in FRAMEWORK_PAGES
+    and BLOCK.findall(text) not in CURRENT_CODE
 }
-RELEASED_PAGES = untested(ARCHIVED_PAGES, PAGES.values(), lambda text: tuple(BLOCK.findall(text)))
-"""The pages of earlier releases whose code no current page has. They must run unchanged."""
+"""The last release's pages whose code no current page has. They must run unchanged."""
 TEXTS = PAGES | RELEASED_PAGES
 
 FILE_NAME = re.compile(r"# (\S+\.\w+)\n")

@@ -2,10 +2,9 @@
 
 import re
 from pathlib import Path
-from posixpath import normpath
 
 from tests.support.examples import EXAMPLES, INTEGRATION_DOCS
-from tests.support.promises.programs import commands_of, read_page
+from tests.support.promises.programs import commands_of, read_section
 
 BLOCK = re.compile(r"^```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FILE_NAME = re.compile(r"# (\S+)\n")
@@ -13,13 +12,10 @@ LINKED_FILE = re.compile(r"\]\(\.\./\.\./examples/(containers/[\w.]+)\)")
 
 
 class Page:
-    """One integration's section of the docs, or its page in an archived release.
-
-    ``name`` is a path in ``MERGED_PAGES``, relative to ``integrations/`` and without the suffix.
-    """
+    """One integration's section of the manual. ``name`` is a key of ``SECTIONS``."""
 
     def __init__(self, name: str) -> None:
-        self._text = read_page(INTEGRATION_DOCS, normpath(f"integrations/{name}.md"))
+        self._text = read_section(INTEGRATION_DOCS, name)
         self.blocks: list[str] = BLOCK.findall(self._text)
         self.files = {name[1]: code for code in self.blocks if (name := FILE_NAME.match(code))}
         for path in LINKED_FILE.findall(self._text):

@@ -120,19 +120,6 @@ def test_names_that_are_taken_are_reported(registry: CollectorRegistry) -> None:
     assert len(list(registry.collect())) == 1
 
 
-def test_the_previously_documented_collector_can_share_the_registry(
-    registry: CollectorRegistry,
-) -> None:
-    """That of the guide of release 0.1.0, in a registry that compares all names."""
-    page = (ROOT / "tests" / "promises" / "programs-15d47e6" / "client.md").read_text()
-    (code,) = (block for block in page.split("```python\n") if "class EndpointCollector" in block)
-    names: dict[str, Any] = {}
-    exec(code.partition("\nregistry = ")[0], names)
-    with Client("127.0.0.1:1", metrics=registry) as client:
-        registry.register(names["EndpointCollector"](client))
-        assert len({family.name for family in registry.collect()}) > len(METRICS)
-
-
 @pytest.mark.parametrize("setting", ["metrics", "tracing"])
 @pytest.mark.parametrize("value", ["yes", 1, None])
 def test_a_wrong_value_is_refused(setting: str, value: Any) -> None:
