@@ -52,7 +52,7 @@ from ..streams.watch import WatchFilter
 from ..telemetry import losses
 from .claim_key import ClaimKey
 from .key_deletion import KeyDeletion
-from .lease import AsyncLease, AsyncLeaseLoss, check_lease
+from .lease import AsyncLease, AsyncLeaseLoss, check_lease, keeper_of
 from .loss import AsyncLossSignal
 from .recipe_core import AsyncRecipeCore
 from .recipe_core.leases import ClaimCheck, dedicated_lease
@@ -68,9 +68,6 @@ MAX_SHOWN_BYTES: Final = 100
 class AsyncClaim:
     """A place in the queue of a lock or an election. Use it in ``async with``."""
 
-    _on_queued: Callable[[], None] | None = None
-    """Called when the key exists and the claim starts to wait for its turn."""
-
     def __init__(
         self,
         core: AsyncRecipeCore,
@@ -79,6 +76,7 @@ class AsyncClaim:
         ttl: Ttl | None,
         lease: AsyncLease | None,
         timeout: Duration | None,
+        on_queued: Callable[[], None] | None = None,
     ) -> None:
         if ttl is None and lease is None:
             ttl = DEFAULT_TTL_SECONDS
@@ -92,6 +90,8 @@ class AsyncClaim:
         """Whether the lease is granted for this claim and revoked with it."""
         self._lease = lease or dedicated_lease(core, to_ttl(ttl or 0))
         self._key = ClaimKey(core, queue, self._lease, is_shared=lease is not None)
+        self._on_queued = on_queued
+        """Called when the key exists and the claim starts to wait for its turn."""
         self._begun = False
         """Whether ``open`` has been called."""
         self._holds = False
@@ -153,7 +153,7 @@ class AsyncClaim:
     def _report_loss(self, reason: LossReason) -> None:
         caller = self._core.caller
         key = caller.full_key(self._key.name)
-        if not self._lease._renewal.is_revoked_here:
+        if not keeper_of(self._lease).renewal.is_revoked_here:
             losses.lock_lost(caller.observer, key, reason, self.lost.cause)
 
     async def _join(self) -> None:
@@ -342,7 +342,7 @@ class AsyncClaim:
         self._stop()
         try:
             if self._has_own_lease:
-                await self._lease._end(timeout)
+                await keeper_of(self._lease).end(timeout)
             else:
                 await self._key.delete(timeout)
         except EtcdError:
@@ -358,7 +358,7 @@ class AsyncClaim:
         self._stop()
         if self._has_own_lease:
             self._key.free()
-            self._lease._end_later()
+            keeper_of(self._lease).end_later()
         else:
             self._key.delete_later()
 
@@ -386,6 +386,11 @@ class AsyncClaim:
     @property
     def _kind(self) -> str:
         return type(self).__name__
+
+
+def lease_of(claim: AsyncClaim) -> AsyncLease:
+    """Return a claim's lease, which the application must not get if the claim owns it."""
+    return claim._lease
 
 
 class AsyncClaimLoss(AsyncLossSignal):

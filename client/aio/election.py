@@ -34,7 +34,7 @@ from .recipe_core import AsyncRecipeCore
 from .recipe_core.watches import watch_after
 from .release import back_off
 from .term import AsyncTerm
-from .watch import AsyncWatch
+from .watch import AsyncRecipeWatch
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 5.0
@@ -106,8 +106,9 @@ class AsyncElection:
             InvalidArgument: An argument is invalid.
         """
         check_callback("work", work)
-        campaign = partial(self._campaign_with_retries, to_bytes(value, "value"), to_ttl(ttl))
-        return AsyncLeaderTask(self._core, self._full_name, campaign, work)
+        core, value, ttl = self._core, to_bytes(value, "value"), to_ttl(ttl)
+        campaign = partial(campaign_with_retries, core, self.name, value, ttl)
+        return AsyncLeaderTask(core, full_name(core, self.name), campaign, work)
 
     async def lead[T](
         self,
@@ -142,7 +143,7 @@ class AsyncElection:
         check_callback("work", work)
         while True:
             async with AsyncTerm(self._core) as term:
-                await term.begin(partial(self._campaign_with_retries, value, ttl))
+                await term.begin(partial(campaign_with_retries, self._core, self.name, value, ttl))
                 leadership = term.leadership
                 try:
                     result = await term.run(partial(_work_as, leadership, work))
@@ -151,35 +152,6 @@ class AsyncElection:
                 except Exception:
                     if not leadership.lost:
                         raise
-
-    async def _campaign_with_retries(
-        self,
-        value: KeyLike,
-        ttl: Ttl,
-        *,
-        on_queued: Callable[[], None] | None = None,
-        on_retry: Callable[[EtcdError], None] = lambda _: None,
-    ) -> AsyncLeadership:
-        """Campaign until this client leads, retrying indefinitely during an outage or an alarm."""
-        backoff = BackoffSequence(
-            environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS
-        )
-        while True:
-            self._core.shared.check_not_closing()
-            leadership = self.campaign(value, ttl=ttl)
-            leadership._on_queued = on_queued
-            try:
-                return await leadership.open()
-            except EtcdError as error:
-                is_lost = isinstance(error, ClaimLost | LeaseNotFound)
-                if not (is_lost or waits_out(error, f"election {self._full_name}")):
-                    raise
-                on_retry(error)
-            await back_off(backoff.next_seconds(), lambda: self._core.shared.closing)
-
-    @property
-    def _full_name(self) -> str:
-        return self._core.caller.full_key(self.name).decode(errors="replace")
 
     async def leader(self, *, timeout: Duration | None = None) -> KeyValue | None:
         """Read the current leader.
@@ -223,7 +195,7 @@ class AsyncLeaderWatch:
         self._prefix = prefix
         self._backoff = BackoffSequence(environment.new_random())
         self._state = ElectionState()
-        self._watch: AsyncWatch | None = None
+        self._watch: AsyncRecipeWatch | None = None
         """The watch that keeps the state current, or None if the state must be read first."""
         self._begun = self._closed = False
         self._has_update = False
@@ -309,7 +281,7 @@ class AsyncLeaderWatch:
     def _end(self) -> None:
         self._closed = True
         if self._watch is not None:
-            self._watch._end()
+            self._watch.end()
 
     @undone_by(lambda leaders, update: leaders._push_back(update))
     async def _next(self, timeout: Duration | None) -> tuple[KeyValue | None] | None:
@@ -374,7 +346,7 @@ class AsyncLeaderWatch:
     def _drop_watch(self) -> None:
         watch, self._watch = self._watch, None
         if watch is not None:
-            watch._end()
+            watch.end()
 
     async def _attempt(self, step: Callable[[], Awaitable[object]], deadline: float) -> None:
         """Run a step that reads. After a transient failure, back off and let the caller retry."""
@@ -399,9 +371,38 @@ class AsyncLeaderWatch:
         earlier, self._watch = self._watch, watch
         self._has_update = self._state.replace(found, found.revision)
         if earlier is not None:
-            earlier._end()
+            earlier.end()
         if self._closed:
-            watch._end()
+            watch.end()
+
+
+async def campaign_with_retries(
+    core: AsyncRecipeCore,
+    name: bytes,
+    value: KeyLike,
+    ttl: Ttl,
+    *,
+    on_queued: Callable[[], None] | None = None,
+    on_retry: Callable[[EtcdError], None] = lambda _: None,
+) -> AsyncLeadership:
+    """Campaign until this client leads, retrying indefinitely during an outage or an alarm."""
+    backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+    while True:
+        core.shared.check_not_closing()
+        leadership = AsyncLeadership(core, LockQueue.of(name), value, ttl, None, None, on_queued)
+        try:
+            return await leadership.open()
+        except EtcdError as error:
+            is_lost = isinstance(error, ClaimLost | LeaseNotFound)
+            if not (is_lost or waits_out(error, f"election {full_name(core, name)}")):
+                raise
+            on_retry(error)
+        await back_off(backoff.next_seconds(), lambda: core.shared.closing)
+
+
+def full_name(core: AsyncRecipeCore, name: bytes) -> str:
+    """Return an election's name with any namespace prefix, for logs and metrics."""
+    return core.caller.full_key(name).decode(errors="replace")
 
 
 async def _work_as(

@@ -17,6 +17,7 @@ from ..runtime import events
 from ..runtime.async_background import Background
 from ..runtime.async_waiting import Event, cleanup, postponable, result_of, sleep, undone_by
 from ..runtime.clock import monotonic
+from .claim import lease_of
 from .lock import AsyncLeadership
 from .recipe_core import AsyncRecipeCore
 from .term import AsyncTerm
@@ -125,7 +126,7 @@ class AsyncLeaderTask:
             term.stop()
         await self._worker.stop()
         if (term := self._term) is not None and not term.is_caller:
-            await term.wait(ttl := term.leadership._lease.ttl)
+            await term.wait(ttl := lease_of(term.leadership).ttl)
             if term.is_working:
                 self._warn(f"the function has not stopped after {ttl} s, and blocks the handover")
             await term.wait()

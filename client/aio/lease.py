@@ -9,6 +9,9 @@
 
 A state machine without I/O schedules the renewals (streams/keep_alive.py), and a pump connects it
 to the network (streams/pump.py). All leases of a client share one machine and one pump.
+
+Applications get an :class:`AsyncLease`. Its state is in an :class:`AsyncLeaseKeeper`, which also
+has the methods that only the client and its recipes need.
 """
 
 from collections.abc import Callable
@@ -60,19 +63,7 @@ class AsyncLease:
         revoke_on_exit: bool = True,
     ) -> None:
         self._core = core
-        self._caller, self._run = core.caller, core.run
-        self._context, self._metadata = core.caller.hook_context(), core.caller.options.metadata
-        """The context variables and the metadata for the sweeper's reads of this lease's claims."""
-        self._opening = opening
-        self._revoke_on_exit = revoke_on_exit
-        """False for a lease that was granted elsewhere and outlives this object."""
-        self._started = False
-        """Whether the lease is open or being opened."""
-        self._history_callbacks: list[Callable[[Change], None]] = []
-        self._granted: LeaseGrant | None = None
-        """None until the lease is open. The next two attributes are unset until then."""
-        self._renewal: Renewal
-        self._lost: AsyncLeaseLoss
+        self._keeper = AsyncLeaseKeeper(core, opening, revoke_on_exit=revoke_on_exit)
 
     @undone_by(lambda lease, _: lease.__aexit__(None, None, None))
     async def open(self) -> Self:
@@ -88,76 +79,26 @@ class AsyncLease:
             LeaseExists: The requested ID is already in use.
             LeaseNotFound: The lease passed to ``leases.keep_alive`` does not exist.
         """
-        if self._started:
-            raise InvalidArgument("a lease can only be opened once; create a new one")
-        self._started = True
-        try:
-            self._start_renewing(*await self._run(self._opening()))
-            if isinstance(closed := self._renewal.cause, ClientClosed):
-                if self._revoke_on_exit:  # otherwise the lease would outlive the closed client
-                    with suppress(EtcdError):  # the lease has no keys and will expire
-                        await self.revoke(timeout=RELEASE_SECONDS)
-                raise closed.with_traceback(None)
-        except BaseException:
-            self._started = False
-            raise
+        await self._keeper.open()
         return self
-
-    def _start_renewing(self, granted: LeaseGrant, renewal: Renewal) -> None:
-        machine, pump = self._core.for_leases()
-        self._granted, self._renewal = granted, renewal
-        if self._revoke_on_exit:
-            self._core.shared.leases.add(self)
-        self._lost = AsyncLeaseLoss(renewal, self._refresh)
-        self._lost.add_callback(partial(_report_loss, self._caller.observer, renewal, granted.ttl))
-        self._caller.observer.lease_kept(renewal)
-        pump.subscribe(renewal, self._on_end)
-        pump.update(partial(machine.add, renewal))
-
-    def _follow_history(self, callback: Callable[[Change], None]) -> None:
-        """Subscribe to the cluster's history until the lease ends."""
-        self._history_callbacks.append(callback)
-        self._caller.channel.history.subscribe(callback)
-        if self._renewal.loss is not None:
-            self._unfollow_history()
-
-    def _unfollow_history(self) -> None:
-        callbacks, self._history_callbacks = self._history_callbacks, []
-        for callback in callbacks:
-            self._caller.channel.history.unsubscribe(callback)
-
-    def _refresh(self) -> None:
-        """Mark the lease as lost if its deadline has passed."""
-        machine, pump = self._core.for_leases()
-        pump.update(machine.on_timer)
-
-    def _on_end(self) -> None:
-        """Notify the observer and any waiters that renewal has stopped."""
-        _, pump = self._core.for_leases()
-        pump.unsubscribe(self._renewal)
-        self._unfollow_history()
-        self._caller.observer.lease_ended(self._renewal)
-        if self._renewal.loss is LossReason.EXPIRED:
-            self._forget()
-        self._lost.notify()
 
     # State
 
     @property
     def id(self) -> int:
         """The lease ID."""
-        return self._opened().id
+        return self._keeper.granted().id
 
     @property
     def ttl(self) -> int:
         """The time to live that the server granted, in seconds."""
-        return self._opened().ttl
+        return self._keeper.granted().ttl
 
     @property
     def lost(self) -> AsyncLeaseLoss:
         """The signal that is set when the lease is lost, with the reason."""
-        self._opened()
-        return self._lost
+        self._keeper.granted()
+        return self._keeper.lost
 
     async def time_to_live(
         self, *, keys: bool = False, timeout: Duration | None = None
@@ -174,17 +115,12 @@ class AsyncLease:
         Raises:
             LeaseNotFound: The lease has expired or was revoked.
         """
-        flow = flows.time_to_live(self._caller, self.id, keys=keys, timeout=timeout)
-        return await self._run(flow)
-
-    def _opened(self) -> LeaseGrant:
-        if self._granted is None:
-            raise InvalidArgument("open the lease first: with client.lease(...) as lease")
-        return self._granted
+        return await self._core.run_operation(
+            flows.time_to_live, self.id, keys=keys, timeout=timeout
+        )
 
     # Revoking and closing
 
-    @shielded
     async def revoke(self, *, timeout: Duration | None = None) -> LeaseRevocation:
         """Revoke the lease now, which deletes its keys.
 
@@ -197,56 +133,14 @@ class AsyncLease:
         Raises:
             LeaseNotFound: The lease has already expired or been revoked.
         """
-        self._stop(LossReason.REVOKED)
-        try:
-            with self._core.revoking(self.id):
-                revocation = await self._run(flows.revoke(self._caller, self.id, timeout=timeout))
-        except LeaseNotFound:
-            self._forget()
-            raise
-        except BaseException as error:
-            if not isinstance(error, Exception):  # canceled, so the caller will not try again
-                self._end_later()
-            raise
-        self._forget()
-        return revocation
+        return await self._keeper.revoke(timeout)
 
     async def close(self) -> None:
         """Stop renewing the lease without revoking it.
 
         The lease then expires, unless another client renews it.
         """
-        self._stop(LossReason.CLOSED)
-        self._forget()
-
-    async def _end(self, timeout: Duration | None) -> None:
-        """Revoke the lease when its lock is released, retrying until the outcome is known."""
-        if self._granted is None:
-            return
-        if not self._needs_revoking:
-            await self.close()
-            return
-        self._stop(LossReason.REVOKED)
-        with suppress(LeaseNotFound), self._core.revoking(self.id):  # already revoked or expired
-            await self._run(flows.revoke_until_known(self._caller, self.id, timeout))
-        self._forget()
-
-    @postponable
-    def _end_later(self) -> None:
-        """Stop renewing now, and revoke the lease in the background if necessary."""
-        if self not in self._core.shared.leases:
-            return
-        self._stop(LossReason.CLOSED)
-        with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
-            self._core.backlog.add(self._revoke_if_held)
-
-    async def _revoke_if_held(self) -> None:
-        if self in self._core.shared.leases:
-            await self.revoke()
-
-    async def _end_on_close(self, seconds: float) -> None:
-        """Revoke the lease because the client is closing."""
-        await self.revoke(timeout=seconds)
+        self._keeper.close()
 
     async def __aenter__(self) -> Self:
         return await self.open()
@@ -258,39 +152,199 @@ class AsyncLease:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        if not self._needs_revoking:
+        if not self._keeper.needs_revoking:
             await self.close()
             return
         try:
             with suppress(EtcdError):
                 await self.revoke(timeout=self._core.backlog.timeout_seconds)
         finally:
-            if self in self._core.shared.leases:
-                self._end_later()  # if the client is closed, the lease expires instead
+            if self._keeper in self._core.shared.leases:
+                self._keeper.end_later()  # if the client is closed, the lease expires instead
+
+    def __repr__(self) -> str:
+        granted = self._keeper.grant
+        state = f"{granted.id:x} ttl {granted.ttl}" if granted else "not granted"
+        return f"<{type(self).__name__} {state}>"
+
+
+def keeper_of(lease: AsyncLease) -> AsyncLeaseKeeper:
+    """Return the internal object behind a lease."""
+    return lease._keeper
+
+
+class AsyncLeaseKeeper:
+    """The state of a lease, from its grant until it ends. Applications never get this object."""
+
+    renewal: Renewal
+    """The schedule of the renewals. It is unset until the lease is open, and so is ``lost``."""
+    lost: AsyncLeaseLoss
+
+    def __init__(self, core: AsyncCore, opening: Opening, *, revoke_on_exit: bool) -> None:
+        self._core = core
+        self._caller, self._run = core.caller, core.run
+        self.context, self.metadata = core.caller.hook_context(), core.caller.options.metadata
+        """The context variables and the metadata for background reads of the lease's keys."""
+        self.grant: LeaseGrant | None = None
+        """None until the lease is open."""
+        self._opening = opening
+        self._revoke_on_exit = revoke_on_exit
+        """False for a lease that was granted elsewhere and outlives this object."""
+        self._started = False
+        """Whether the lease is open or being opened."""
+        self._history_callbacks: list[Callable[[Change], None]] = []
+        self._followers: WeakValueDictionary[int, AsyncLossSignal] = WeakValueDictionary()
+        """The signals to wake along with ``lost``. Its references can be listed without a lock."""
+
+    async def open(self) -> None:
+        """Implement :meth:`AsyncLease.open`, which shields this from signals."""
+        if self._started:
+            raise InvalidArgument("a lease can only be opened once; create a new one")
+        self._started = True
+        try:
+            self._start_renewing(*await self._run(self._opening()))
+            if isinstance(closed := self.renewal.cause, ClientClosed):
+                if self._revoke_on_exit:  # otherwise the lease would outlive the closed client
+                    with suppress(EtcdError):  # the lease has no keys and will expire
+                        await self.revoke(RELEASE_SECONDS)
+                raise closed.with_traceback(None)
+        except BaseException:
+            self._started = False
+            raise
+
+    def _start_renewing(self, grant: LeaseGrant, renewal: Renewal) -> None:
+        machine, pump = self._core.for_leases()
+        self.grant, self.renewal = grant, renewal
+        if self._revoke_on_exit:
+            self._core.shared.leases.add(self)
+        self.lost = AsyncLeaseLoss(renewal, self.check_deadline)
+        self.lost.add_callback(partial(_report_loss, self._caller.observer, renewal, grant.ttl))
+        self._caller.observer.lease_kept(renewal)
+        pump.subscribe(renewal, self._on_end)
+        pump.update(partial(machine.add, renewal))
+
+    def granted(self) -> LeaseGrant:
+        """Return the grant, or raise InvalidArgument if the lease is not open yet."""
+        if self.grant is None:
+            raise InvalidArgument("open the lease first: with client.lease(...) as lease")
+        return self.grant
 
     @property
-    def _needs_revoking(self) -> bool:
-        """Whether leaving the block must revoke the lease."""
-        return self in self._core.shared.leases and self._renewal.loss is not LossReason.EXPIRED
+    def id(self) -> int:
+        """The lease ID."""
+        return self.granted().id
+
+    # While the lease is renewed
+
+    def check_deadline(self) -> None:
+        """Mark the lease as lost if its deadline has passed."""
+        machine, pump = self._core.for_leases()
+        pump.update(machine.on_timer)
+
+    def add_follower(self, signal: AsyncLossSignal) -> None:
+        """Wake another signal when the lease ends, without keeping that signal alive."""
+        self._followers[id(signal)] = signal
+        if self.lost:
+            signal.notify()
+
+    def follow_history(self, callback: Callable[[Change], None]) -> None:
+        """Subscribe to the cluster's history until the lease ends."""
+        self._history_callbacks.append(callback)
+        self._caller.channel.history.subscribe(callback)
+        if self.renewal.loss is not None:
+            self._unfollow_history()
+
+    def _unfollow_history(self) -> None:
+        callbacks, self._history_callbacks = self._history_callbacks, []
+        for callback in callbacks:
+            self._caller.channel.history.unsubscribe(callback)
+
+    def _on_end(self) -> None:
+        """Notify the observer and any waiters that renewal has stopped."""
+        _, pump = self._core.for_leases()
+        pump.unsubscribe(self.renewal)
+        self._unfollow_history()
+        self._caller.observer.lease_ended(self.renewal)
+        if self.renewal.loss is LossReason.EXPIRED:
+            self._forget()
+        self.lost.notify()
+        for reference in self._followers.valuerefs():
+            if (follower := reference()) is not None:
+                follower.notify()
+
+    # Ending the lease
+
+    @property
+    def needs_revoking(self) -> bool:
+        """Whether this client granted the lease, and has not seen it revoked or expired."""
+        return self in self._core.shared.leases and self.renewal.loss is not LossReason.EXPIRED
+
+    @shielded
+    async def revoke(self, timeout: Duration | None) -> LeaseRevocation:
+        """Implement :meth:`AsyncLease.revoke`."""
+        lease_id = self.granted().id
+        self._stop(LossReason.REVOKED)
+        try:
+            with self._core.revoking(lease_id):
+                revocation = await self._run(flows.revoke(self._caller, lease_id, timeout=timeout))
+        except LeaseNotFound:
+            self._forget()
+            raise
+        except BaseException as error:
+            if not isinstance(error, Exception):  # canceled, so the caller will not try again
+                self.end_later()
+            raise
+        self._forget()
+        return revocation
+
+    def close(self) -> None:
+        """Implement :meth:`AsyncLease.close`."""
+        self.granted()
+        self._stop(LossReason.CLOSED)
+        self._forget()
+
+    async def end(self, timeout: Duration | None) -> None:
+        """Revoke the lease if necessary, retrying until the outcome is known."""
+        if self.grant is None:
+            return
+        if not self.needs_revoking:
+            self.close()
+            return
+        self._stop(LossReason.REVOKED)
+        lease_id = self.grant.id
+        with suppress(LeaseNotFound), self._core.revoking(lease_id):  # already revoked or expired
+            await self._run(flows.revoke_until_known(self._caller, lease_id, timeout))
+        self._forget()
+
+    @postponable
+    def end_later(self) -> None:
+        """Stop renewing now, and revoke the lease in the background if necessary."""
+        if self not in self._core.shared.leases:
+            return
+        self._stop(LossReason.CLOSED)
+        with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
+            self._core.backlog.add(self._revoke_if_held)
+
+    async def _revoke_if_held(self) -> None:
+        if self in self._core.shared.leases:
+            await self.revoke(None)
+
+    async def end_on_close(self, seconds: float) -> None:
+        """Revoke the lease because the client is closing."""
+        await self.revoke(seconds)
 
     def _stop(self, reason: LossReason) -> None:
-        """Stop renewing the lease."""
-        self._opened()
+        """Stop renewing the lease, which must be open."""
         if self._core.is_forked:
             return  # the thread that holds a lock may not exist in this process
         machine, pump = self._core.for_leases()
-        pump.update(partial(machine.remove, self._renewal, reason))
-        pump.unsubscribe(self._renewal)
+        pump.update(partial(machine.remove, self.renewal, reason))
+        pump.unsubscribe(self.renewal)
         self._unfollow_history()
 
     def _forget(self) -> None:
         """Exclude the lease from revocation on client close: it is gone, or must stay alive."""
         self._core.shared.leases.discard(self)
-
-    def __repr__(self) -> str:
-        granted = self._granted
-        state = f"{granted.id:x} ttl {granted.ttl}" if granted else "not granted"
-        return f"<{type(self).__name__} {state}>"
 
 
 class AsyncLeaseLoss(AsyncLossSignal):
@@ -307,8 +361,6 @@ class AsyncLeaseLoss(AsyncLossSignal):
         self._refresh = refresh
         """Marks the lease as lost if its deadline has passed."""
         self._clock = clock
-        self._followers: WeakValueDictionary[int, AsyncLossSignal] = WeakValueDictionary()
-        """The signals that this one sets too. Its references can be listed without a lock."""
 
     @property
     def reason(self) -> LossReason | None:
@@ -331,16 +383,6 @@ class AsyncLeaseLoss(AsyncLossSignal):
         """
         if reason := self.reason:
             raise LeaseLost(self._renewal.lease_id, reason.value) from self._renewal.cause
-
-    def notify(self) -> None:
-        """Wake the waiters of this signal and of its followers.
-
-        :meta private:
-        """
-        super().notify()
-        for reference in self._followers.valuerefs():
-            if (follower := reference()) is not None:
-                follower.notify()
 
 
 def _report_loss(observer: Observer, renewal: Renewal, ttl: int, reason: LossReason) -> None:

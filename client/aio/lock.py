@@ -32,6 +32,24 @@ class AsyncLockClaim(AsyncClaim):
         self._others = others
         await self.open()
 
+    def check_acquired(self) -> None:
+        """Raise InvalidArgument if the claim was never acquired."""
+        self._held()
+
+    async def release(self, timeout: Duration | None) -> None:
+        """Leave the queue, whether or not the claim is held."""
+        await self._release(timeout)
+
+    @property
+    def wait_seconds(self) -> float:
+        """The maximum time to wait for the lock."""
+        return self._wait_seconds
+
+    @property
+    def is_used(self) -> bool:
+        """Whether the claim has been opened, which is possible only once."""
+        return self._begun
+
     def check_client(self) -> None:
         """Raise ClientClosed if closing the client ended the claim."""
         if self._lost is not None and isinstance(closed := self._lost.cause, ClientClosed):
@@ -87,7 +105,7 @@ class AsyncLock:
         self._make_claim = partial(AsyncLockClaim, core, queue, value, ttl, lease, timeout)
         self._claim = self._make_claim()
         """The most recent claim."""
-        self._wait_seconds = self._claim._wait_seconds
+        self._wait_seconds = self._claim.wait_seconds
         self._owner: object | None = None
         """The thread or task that owns the claim. Others wait even if the claim is lost: if their
         claim replaced it, the owner's writes would pass the new fence."""
@@ -187,7 +205,7 @@ class AsyncLock:
                 if (left := deadline - monotonic()) <= 0:
                     raise acquire_timeout_error(self._queue, wait_seconds, self._claim.holder)
                 await self._freed.wait(left)
-            if self._claim._begun:
+            if self._claim.is_used:
                 self._claim = self._make_claim()
             self._owner = owner
             return self._claim
@@ -264,9 +282,9 @@ class AsyncLock:
                 retried in the background.
         """
         claim = self._claim
-        claim._held()
+        claim.check_acquired()
         try:
-            await claim._release(timeout)
+            await claim.release(timeout)
         finally:
             self._free(claim)
 

@@ -22,7 +22,7 @@ MAX_WORKERS: Final = 8
 class Held(Protocol):
     """A resource that the client must release when it closes."""
 
-    async def _end_on_close(self, seconds: float) -> None:
+    async def end_on_close(self, seconds: float) -> None:
         """Release the resource within ``seconds``, or raise EtcdError."""
 
 
@@ -71,7 +71,7 @@ class ReleaseAll:
         """Release resources one at a time until none remain or the deadline passes."""
         while (left := self.seconds_left()) and (held := _pop(self._held)) is not None:
             try:
-                await held._end_on_close(left)
+                await held.end_on_close(left)
             except Exception as error:  # the resource is released when its lease expires
                 events.unexpected_error(error)
 

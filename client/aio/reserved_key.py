@@ -9,7 +9,7 @@ from ..operations import kv
 from ..operations.txn import Txn, commit_until_known
 from ..recipes.lock_queue import find, found_on, leave
 from ..results import KeyValue, TxnResult
-from .lease import AsyncLease
+from .lease import AsyncLease, keeper_of
 from .recipe_core import AsyncRecipeCore
 from .release import unless_rejected
 
@@ -130,9 +130,10 @@ class ReservedKey:
         self.free()
         self._is_deleting = False
 
-    async def _end_on_close(self, seconds: float) -> None:
+    async def end_on_close(self, seconds: float) -> None:
         """Delete the key as the client closes, unless closing revokes the key's lease."""
-        if self.lease in self._core.shared.leases or self.is_gone or not self._may_exist:
+        is_revoked_too = keeper_of(self.lease) in self._core.shared.leases
+        if is_revoked_too or self.is_gone or not self._may_exist:
             return
         await self._delete(seconds)
         self.is_gone = self.current is not None  # otherwise an in-flight request may create it

@@ -29,7 +29,7 @@ from ..runtime import events
 from ..runtime.async_waiting import Condition, postponable
 from ..runtime.clock import monotonic
 from ..runtime.contexts import variables_of
-from .lease import AsyncLease
+from .lease import AsyncLease, keeper_of
 from .recipe_core import AsyncRecipeCore
 from .reserved_key import ReservedKey
 
@@ -81,7 +81,7 @@ class AsyncSweeper:
         if log is None:
             log = self._logs.setdefault(lease, ClaimLog())
             sweep = partial(self._sweep, lease)
-            lease._follow_history(lambda _: self._add(lease, lease, sweep, (0.0,)))
+            keeper_of(lease).follow_history(lambda _: self._add(lease, lease, sweep, (0.0,)))
         return log
 
     def expect_late_write(self, lease: AsyncLease, key: bytes, value: bytes) -> None:
@@ -166,7 +166,7 @@ class AsyncSweeper:
 
     def _core_of(self, lease: AsyncLease) -> AsyncRecipeCore:
         """Return a core without a namespace, and with any token that the lease's view has."""
-        return self._core.unscoped(lease._metadata)
+        return self._core.unscoped(keeper_of(lease).metadata)
 
     # Scheduling
 
@@ -217,7 +217,7 @@ class AsyncSweeper:
         if check.lease.lost:
             return None
         try:
-            with variables_of(check.lease._context):
+            with variables_of(keeper_of(check.lease).context):
                 return next(check.delays, None) if await check.run() else RETRY_SECONDS
         except ClientClosed, LeaseNotFound:
             return None

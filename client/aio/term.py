@@ -23,7 +23,8 @@ from ..runtime.async_background import Background, Work
 from ..runtime.async_waiting import Event, cleanup, run_until, running, shielded
 from ..streams.release import RELEASE_SECONDS
 from ..streams.renewal import LossReason
-from .lease import AsyncLease
+from .claim import lease_of
+from .lease import AsyncLeaseKeeper, keeper_of
 from .lock import AsyncLeadership
 from .recipe_core import AsyncRecipeCore
 from .recipe_core.leases import revoke_after_close
@@ -97,12 +98,12 @@ class AsyncTerm:
         """Whether the current thread or task runs this term."""
         return running() in self._runners
 
-    def keep_lease(self) -> AsyncLease | None:
+    def keep_lease(self) -> AsyncLeaseKeeper | None:
         """Return the lease that a closing client must not revoke, if the function is running."""
         if not self.is_working:
             return None
         self._has_kept_lease = True
-        return self.leadership._lease
+        return keeper_of(lease_of(self.leadership))
 
     # Resigning
 
@@ -137,7 +138,7 @@ class AsyncTerm:
             self._ended.set()
 
     async def _resign_after_close(self, seconds: float) -> None:
-        lease = self.leadership._lease
-        if lease._needs_revoking:
+        lease = lease_of(self.leadership)
+        if keeper_of(lease).needs_revoking:
             with suppress(EtcdError):  # the lease expires instead
                 await revoke_after_close(self._core, lease.id, seconds)

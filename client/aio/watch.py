@@ -6,7 +6,7 @@ disconnect. A pump (streams/pump.py) connects that machine to the network, and t
 :class:`.Watcher` buffers unread events.
 """
 
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Iterable, Sequence
 from functools import partial
 from math import inf
 from types import TracebackType
@@ -269,6 +269,46 @@ class AsyncWatch:
         """Push back events that an interrupted caller did not receive."""
         with self._changed:
             self._reading.take_back(events)
+
+
+class AsyncRecipeWatch(AsyncWatch):
+    """A watch that a recipe owns. Applications never get one."""
+
+    def end(self) -> None:
+        """Close the watch without blocking, which is safe in a callback."""
+        self._end()
+
+    @property
+    def has_reliable_progress(self) -> bool:
+        """Whether a progress request is known to advance the watch, unlike with grpc-proxy."""
+        return self._machine.has_reliable_progress
+
+    def share_wakeups(self, other: AsyncRecipeWatch) -> None:
+        """Let one caller wait for both watches. This watch must not be open yet."""
+        self._changed = other._changed
+
+    @staticmethod
+    async def next_batch_of(
+        watches: Sequence[AsyncRecipeWatch], seconds: float
+    ) -> WatchBatch | None:
+        """Wait for a batch of any of the watches, which must share their wakeups.
+
+        Returns:
+            The batch, or None after ``seconds`` or once a watch is closed.
+
+        Raises:
+            EtcdError: A watch cannot resume.
+        """
+        deadline, first = monotonic() + seconds, watches[0]
+        first._check_usable()
+        with first._changed:
+            while True:
+                for each in watches:
+                    if taken := each._try_take():
+                        return each._reading.consume(taken)
+                is_over = any(each._is_over() for each in watches)
+                if is_over or not await first._wait(deadline):
+                    return None
 
 
 def _deadline(timeout: Duration | None) -> float:

@@ -21,7 +21,7 @@ class SharedState:
         self.claims: dict[bytes, Any] = {}
         """The locks and candidacies that may have a key, by its full key."""
         self.leases: OrderedSet[Any] = OrderedSet()
-        """The leases that this client has granted and not revoked."""
+        """The keepers of the leases that this client has granted and not revoked."""
         self.terms: OrderedSet[Any] = OrderedSet()
         """The terms of this client's leaders, which closing must stop and wait for."""
         self.claim_checks: ClaimChecks | None = None

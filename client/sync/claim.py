@@ -53,7 +53,7 @@ from ..streams.watch import WatchFilter
 from ..telemetry import losses
 from .claim_key import ClaimKey
 from .key_deletion import KeyDeletion
-from .lease import Lease, LeaseLoss, check_lease
+from .lease import Lease, LeaseLoss, check_lease, keeper_of
 from .loss import LossSignal
 from .recipe_core import RecipeCore
 from .recipe_core.leases import ClaimCheck, dedicated_lease
@@ -69,9 +69,6 @@ MAX_SHOWN_BYTES: Final = 100
 class Claim:
     """A place in the queue of a lock or an election. Use it in ``with``."""
 
-    _on_queued: Callable[[], None] | None = None
-    """Called when the key exists and the claim starts to wait for its turn."""
-
     def __init__(
         self,
         core: RecipeCore,
@@ -80,6 +77,7 @@ class Claim:
         ttl: Ttl | None,
         lease: Lease | None,
         timeout: Duration | None,
+        on_queued: Callable[[], None] | None = None,
     ) -> None:
         if ttl is None and lease is None:
             ttl = DEFAULT_TTL_SECONDS
@@ -93,6 +91,8 @@ class Claim:
         """Whether the lease is granted for this claim and revoked with it."""
         self._lease = lease or dedicated_lease(core, to_ttl(ttl or 0))
         self._key = ClaimKey(core, queue, self._lease, is_shared=lease is not None)
+        self._on_queued = on_queued
+        """Called when the key exists and the claim starts to wait for its turn."""
         self._begun = False
         """Whether ``open`` has been called."""
         self._holds = False
@@ -154,7 +154,7 @@ class Claim:
     def _report_loss(self, reason: LossReason) -> None:
         caller = self._core.caller
         key = caller.full_key(self._key.name)
-        if not self._lease._renewal.is_revoked_here:
+        if not keeper_of(self._lease).renewal.is_revoked_here:
             losses.lock_lost(caller.observer, key, reason, self.lost.cause)
 
     def _join(self) -> None:
@@ -343,7 +343,7 @@ class Claim:
         self._stop()
         try:
             if self._has_own_lease:
-                self._lease._end(timeout)
+                keeper_of(self._lease).end(timeout)
             else:
                 self._key.delete(timeout)
         except EtcdError:
@@ -359,7 +359,7 @@ class Claim:
         self._stop()
         if self._has_own_lease:
             self._key.free()
-            self._lease._end_later()
+            keeper_of(self._lease).end_later()
         else:
             self._key.delete_later()
 
@@ -387,6 +387,11 @@ class Claim:
     @property
     def _kind(self) -> str:
         return type(self).__name__
+
+
+def lease_of(claim: Claim) -> Lease:
+    """Return a claim's lease, which the application must not get if the claim owns it."""
+    return claim._lease
 
 
 class ClaimLoss(LossSignal):

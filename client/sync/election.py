@@ -35,7 +35,7 @@ from .recipe_core import RecipeCore
 from .recipe_core.watches import watch_after
 from .release import back_off
 from .term import Term
-from .watch import Watch
+from .watch import RecipeWatch
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 MAX_BACKOFF_SECONDS: Final = 5.0
@@ -107,8 +107,9 @@ class Election:
             InvalidArgument: An argument is invalid.
         """
         check_callback("work", work)
-        campaign = partial(self._campaign_with_retries, to_bytes(value, "value"), to_ttl(ttl))
-        return LeaderTask(self._core, self._full_name, campaign, work)
+        core, value, ttl = self._core, to_bytes(value, "value"), to_ttl(ttl)
+        campaign = partial(campaign_with_retries, core, self.name, value, ttl)
+        return LeaderTask(core, full_name(core, self.name), campaign, work)
 
     def lead[T](
         self,
@@ -143,7 +144,7 @@ class Election:
         check_callback("work", work)
         while True:
             with Term(self._core) as term:
-                term.begin(partial(self._campaign_with_retries, value, ttl))
+                term.begin(partial(campaign_with_retries, self._core, self.name, value, ttl))
                 leadership = term.leadership
                 try:
                     result = term.run(partial(_work_as, leadership, work))
@@ -152,35 +153,6 @@ class Election:
                 except Exception:
                     if not leadership.lost:
                         raise
-
-    def _campaign_with_retries(
-        self,
-        value: KeyLike,
-        ttl: Ttl,
-        *,
-        on_queued: Callable[[], None] | None = None,
-        on_retry: Callable[[EtcdError], None] = lambda _: None,
-    ) -> Leadership:
-        """Campaign until this client leads, retrying indefinitely during an outage or an alarm."""
-        backoff = BackoffSequence(
-            environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS
-        )
-        while True:
-            self._core.shared.check_not_closing()
-            leadership = self.campaign(value, ttl=ttl)
-            leadership._on_queued = on_queued
-            try:
-                return leadership.open()
-            except EtcdError as error:
-                is_lost = isinstance(error, ClaimLost | LeaseNotFound)
-                if not (is_lost or waits_out(error, f"election {self._full_name}")):
-                    raise
-                on_retry(error)
-            back_off(backoff.next_seconds(), lambda: self._core.shared.closing)
-
-    @property
-    def _full_name(self) -> str:
-        return self._core.caller.full_key(self.name).decode(errors="replace")
 
     def leader(self, *, timeout: Duration | None = None) -> KeyValue | None:
         """Read the current leader.
@@ -224,7 +196,7 @@ class LeaderWatch:
         self._prefix = prefix
         self._backoff = BackoffSequence(environment.new_random())
         self._state = ElectionState()
-        self._watch: Watch | None = None
+        self._watch: RecipeWatch | None = None
         """The watch that keeps the state current, or None if the state must be read first."""
         self._begun = self._closed = False
         self._has_update = False
@@ -310,7 +282,7 @@ class LeaderWatch:
     def _end(self) -> None:
         self._closed = True
         if self._watch is not None:
-            self._watch._end()
+            self._watch.end()
 
     @undone_by(lambda leaders, update: leaders._push_back(update))
     def _next(self, timeout: Duration | None) -> tuple[KeyValue | None] | None:
@@ -375,7 +347,7 @@ class LeaderWatch:
     def _drop_watch(self) -> None:
         watch, self._watch = self._watch, None
         if watch is not None:
-            watch._end()
+            watch.end()
 
     def _attempt(self, step: Callable[[], object], deadline: float) -> None:
         """Run a step that reads. After a transient failure, back off and let the caller retry."""
@@ -400,9 +372,38 @@ class LeaderWatch:
         earlier, self._watch = self._watch, watch
         self._has_update = self._state.replace(found, found.revision)
         if earlier is not None:
-            earlier._end()
+            earlier.end()
         if self._closed:
-            watch._end()
+            watch.end()
+
+
+def campaign_with_retries(
+    core: RecipeCore,
+    name: bytes,
+    value: KeyLike,
+    ttl: Ttl,
+    *,
+    on_queued: Callable[[], None] | None = None,
+    on_retry: Callable[[EtcdError], None] = lambda _: None,
+) -> Leadership:
+    """Campaign until this client leads, retrying indefinitely during an outage or an alarm."""
+    backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+    while True:
+        core.shared.check_not_closing()
+        leadership = Leadership(core, LockQueue.of(name), value, ttl, None, None, on_queued)
+        try:
+            return leadership.open()
+        except EtcdError as error:
+            is_lost = isinstance(error, ClaimLost | LeaseNotFound)
+            if not (is_lost or waits_out(error, f"election {full_name(core, name)}")):
+                raise
+            on_retry(error)
+        back_off(backoff.next_seconds(), lambda: core.shared.closing)
+
+
+def full_name(core: RecipeCore, name: bytes) -> str:
+    """Return an election's name with any namespace prefix, for logs and metrics."""
+    return core.caller.full_key(name).decode(errors="replace")
 
 
 def _work_as(leadership: Leadership, work: Callable[[Leadership], object]) -> object:

@@ -18,6 +18,7 @@ from ..runtime import events
 from ..runtime.background import Background
 from ..runtime.clock import monotonic
 from ..runtime.waiting import Event, cleanup, postponable, result_of, sleep, undone_by
+from .claim import lease_of
 from .lock import Leadership
 from .recipe_core import RecipeCore
 from .term import Term
@@ -126,7 +127,7 @@ class LeaderTask:
             term.stop()
         self._worker.stop()
         if (term := self._term) is not None and not term.is_caller:
-            term.wait(ttl := term.leadership._lease.ttl)
+            term.wait(ttl := lease_of(term.leadership).ttl)
             if term.is_working:
                 self._warn(f"the function has not stopped after {ttl} s, and blocks the handover")
             term.wait()

@@ -33,6 +33,24 @@ class LockClaim(Claim):
         self._others = others
         self.open()
 
+    def check_acquired(self) -> None:
+        """Raise InvalidArgument if the claim was never acquired."""
+        self._held()
+
+    def release(self, timeout: Duration | None) -> None:
+        """Leave the queue, whether or not the claim is held."""
+        self._release(timeout)
+
+    @property
+    def wait_seconds(self) -> float:
+        """The maximum time to wait for the lock."""
+        return self._wait_seconds
+
+    @property
+    def is_used(self) -> bool:
+        """Whether the claim has been opened, which is possible only once."""
+        return self._begun
+
     def check_client(self) -> None:
         """Raise ClientClosed if closing the client ended the claim."""
         if self._lost is not None and isinstance(closed := self._lost.cause, ClientClosed):
@@ -88,7 +106,7 @@ class Lock:
         self._make_claim = partial(LockClaim, core, queue, value, ttl, lease, timeout)
         self._claim = self._make_claim()
         """The most recent claim."""
-        self._wait_seconds = self._claim._wait_seconds
+        self._wait_seconds = self._claim.wait_seconds
         self._owner: object | None = None
         """The thread or task that owns the claim. Others wait even if the claim is lost: if their
         claim replaced it, the owner's writes would pass the new fence."""
@@ -186,7 +204,7 @@ class Lock:
                 if (left := deadline - monotonic()) <= 0:
                     raise acquire_timeout_error(self._queue, wait_seconds, self._claim.holder)
                 self._freed.wait(left)
-            if self._claim._begun:
+            if self._claim.is_used:
                 self._claim = self._make_claim()
             self._owner = owner
             return self._claim
@@ -263,9 +281,9 @@ class Lock:
                 retried in the background.
         """
         claim = self._claim
-        claim._held()
+        claim.check_acquired()
         try:
-            claim._release(timeout)
+            claim.release(timeout)
         finally:
             self._free(claim)
 

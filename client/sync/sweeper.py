@@ -30,7 +30,7 @@ from ..runtime import events
 from ..runtime.clock import monotonic
 from ..runtime.contexts import variables_of
 from ..runtime.waiting import Condition, postponable
-from .lease import Lease
+from .lease import Lease, keeper_of
 from .recipe_core import RecipeCore
 from .reserved_key import ReservedKey
 
@@ -82,7 +82,7 @@ class Sweeper:
         if log is None:
             log = self._logs.setdefault(lease, ClaimLog())
             sweep = partial(self._sweep, lease)
-            lease._follow_history(lambda _: self._add(lease, lease, sweep, (0.0,)))
+            keeper_of(lease).follow_history(lambda _: self._add(lease, lease, sweep, (0.0,)))
         return log
 
     def expect_late_write(self, lease: Lease, key: bytes, value: bytes) -> None:
@@ -167,7 +167,7 @@ class Sweeper:
 
     def _core_of(self, lease: Lease) -> RecipeCore:
         """Return a core without a namespace, and with any token that the lease's view has."""
-        return self._core.unscoped(lease._metadata)
+        return self._core.unscoped(keeper_of(lease).metadata)
 
     # Scheduling
 
@@ -218,7 +218,7 @@ class Sweeper:
         if check.lease.lost:
             return None
         try:
-            with variables_of(check.lease._context):
+            with variables_of(keeper_of(check.lease).context):
                 return next(check.delays, None) if check.run() else RETRY_SECONDS
         except ClientClosed, LeaseNotFound:
             return None

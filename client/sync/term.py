@@ -24,7 +24,8 @@ from ..runtime.background import Background, Work
 from ..runtime.waiting import Event, cleanup, run_until, running, shielded
 from ..streams.release import RELEASE_SECONDS
 from ..streams.renewal import LossReason
-from .lease import Lease
+from .claim import lease_of
+from .lease import LeaseKeeper, keeper_of
 from .lock import Leadership
 from .recipe_core import RecipeCore
 from .recipe_core.leases import revoke_after_close
@@ -98,12 +99,12 @@ class Term:
         """Whether the current thread or task runs this term."""
         return running() in self._runners
 
-    def keep_lease(self) -> Lease | None:
+    def keep_lease(self) -> LeaseKeeper | None:
         """Return the lease that a closing client must not revoke, if the function is running."""
         if not self.is_working:
             return None
         self._has_kept_lease = True
-        return self.leadership._lease
+        return keeper_of(lease_of(self.leadership))
 
     # Resigning
 
@@ -138,8 +139,8 @@ class Term:
             self._ended.set()
 
     def _resign_after_close(self, seconds: float) -> None:
-        lease = self.leadership._lease
-        if lease._needs_revoking:
+        lease = lease_of(self.leadership)
+        if keeper_of(lease).needs_revoking:
             with suppress(EtcdError):  # the lease expires instead
                 revoke_after_close(self._core, lease.id, seconds)
 

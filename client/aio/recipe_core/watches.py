@@ -5,11 +5,10 @@ from dataclasses import replace
 from typing import cast
 
 from ...core.key_watch import KeyWatch as KeyWatch
-from ...runtime.clock import monotonic
 from ...streams import watch
 from ...streams.watch import WatchBatch, WatchFilter
 from ..drivers.core import AsyncCore
-from ..watch import AsyncWatch
+from ..watch import AsyncRecipeWatch, AsyncWatch
 from . import AsyncRecipeCore
 
 
@@ -21,18 +20,13 @@ def watch_after(
     *,
     prefix: bool = False,
     filters: Iterable[WatchFilter] = (),
-) -> AsyncWatch:
+) -> AsyncRecipeWatch:
     """Create a watch that is not open yet. It reports each resumption, which may hide a restore."""
     whole = cast("AsyncCore", core)
     options = watch.watch_after(
         whole.caller, revision, key, range_end, prefix=prefix, filters=filters, notify_resumed=True
     )
-    return AsyncWatch(whole, options)
-
-
-def has_reliable_progress(opened: AsyncWatch) -> bool:
-    """Return whether a progress request is known to advance a watch, unlike with grpc-proxy."""
-    return opened._machine.has_reliable_progress
+    return AsyncRecipeWatch(whole, options)
 
 
 def watch_key(
@@ -58,7 +52,7 @@ class AsyncWatchGroup:
 
     def __init__(self, core: AsyncRecipeCore) -> None:
         self._core = cast("AsyncCore", core)
-        self._watches: list[AsyncWatch] = []
+        self._watches: list[AsyncRecipeWatch] = []
         self._is_closed = False
 
     async def add(
@@ -69,7 +63,7 @@ class AsyncWatchGroup:
         after: int = 0,
         filters: Iterable[WatchFilter] = (),
         timeout: float | None = None,
-    ) -> AsyncWatch:
+    ) -> AsyncRecipeWatch:
         """Open a watch that continues after a read at revision ``after``, or else starts now.
 
         etcd serves a watch that starts in the past from a loop that runs every 100 ms. A waiter
@@ -85,13 +79,13 @@ class AsyncWatchGroup:
             options = replace(options, notify_resumed=True)
         if timeout is not None:
             options = replace(options, timeout_seconds=timeout)
-        added = AsyncWatch(self._core, options)
+        added = AsyncRecipeWatch(self._core, options)
         if self._watches:
-            added._changed = self._watches[0]._changed
+            added.share_wakeups(self._watches[0])
         await added.open()
         self._watches.append(added)
         if self._is_closed:
-            added._end()
+            added.end()
         return added
 
     @property
@@ -109,14 +103,14 @@ class AsyncWatchGroup:
     def remove(self, *ended: AsyncWatch | None) -> None:
         """End some watches. Those that are not in the group are ignored."""
         for each in [one for one in self._watches if one in ended]:
-            each._end()
+            each.end()
             self._watches.remove(each)
 
     def close(self) -> None:
         """End all watches, including later ones. Any thread may call this, even in a callback."""
         self._is_closed = True
         for each in tuple(self._watches):
-            each._end()
+            each.end()
 
     async def next_batch(self, seconds: float) -> WatchBatch | None:
         """Wait for a batch of any watch. Return None after ``seconds``, or if the group is closed.
@@ -124,13 +118,4 @@ class AsyncWatchGroup:
         Raises:
             EtcdError: A watch cannot resume.
         """
-        deadline, first = monotonic() + seconds, self._watches[0]
-        first._check_usable()
-        with first._changed:
-            while True:
-                for each in self._watches:
-                    if taken := each._try_take():
-                        return each._reading.consume(taken)
-                is_over = any(each._is_over() for each in self._watches)
-                if is_over or not await first._wait(deadline):
-                    return None
+        return await AsyncRecipeWatch.next_batch_of(self._watches, seconds)

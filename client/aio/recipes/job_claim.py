@@ -308,7 +308,7 @@ class AsyncJobClaim:
         else:
             self._core.shared.claims[name] = self
 
-    async def _end_on_close(self, seconds: float) -> None:
+    async def end_on_close(self, seconds: float) -> None:
         """Release the job as the client closes."""
         if (build := self._on_close) is not None:
             await self._give_up(build(), seconds)

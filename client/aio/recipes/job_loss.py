@@ -4,7 +4,7 @@ from ...errors import _JobLost
 from ...results import KeyValue
 from ...streams.renewal import LossReason
 from ...telemetry import losses
-from ..lease import AsyncLease, AsyncLeaseLoss
+from ..lease import AsyncLease, AsyncLeaseLoss, keeper_of
 from ..recipe_core import AsyncRecipeCore
 from ..recipe_core.leases import ClaimCheck
 
@@ -13,7 +13,8 @@ class AsyncJobLoss(AsyncLeaseLoss):
     """The loss signal of a job's lease, which is also set if the claim's key may be gone."""
 
     def __init__(self, core: AsyncRecipeCore, lease: AsyncLease, claim: KeyValue) -> None:
-        super().__init__(lease.lost._renewal, lease.lost._refresh)
+        keeper = keeper_of(lease)
+        super().__init__(keeper.renewal, keeper.check_deadline)
         self._key = claim.key
         self._observer = core.caller.observer
         self._own_reason: LossReason | None = None
@@ -28,9 +29,7 @@ class AsyncJobLoss(AsyncLeaseLoss):
         self._is_checked = True
         self._claim_check.start()
         self.add_callback(self._report)
-        lease.lost._followers[id(self)] = self
-        if lease.lost:
-            self.notify()
+        keeper.add_follower(self)
 
     @property
     def reason(self) -> LossReason | None:

@@ -191,7 +191,9 @@ class AsyncJobQueue:
         """
         ttl_seconds = None if ttl is None else to_ttl(ttl)
         check_lease(ttl_seconds, lease)
-        return AsyncJob(self, ttl_seconds, lease, to_bytes(worker, "worker"), timeout)
+        keys, rules, name = self._keys, self._rules, to_bytes(worker, "worker")
+        claim = AsyncJobClaim(self._core, keys, rules, name, ttl_seconds, lease)
+        return AsyncJob(claim, keys, rules, timeout)
 
 
 class AsyncJob:
@@ -218,15 +220,9 @@ class AsyncJob:
     """
 
     def __init__(
-        self,
-        queue: AsyncJobQueue,
-        ttl: int | None,
-        lease: AsyncLease | None,
-        worker: bytes,
-        timeout: Duration | None,
+        self, claim: AsyncJobClaim, keys: JobKeys, rules: RetryRules, timeout: Duration | None
     ) -> None:
-        self._keys, self._rules = queue._keys, queue._rules
-        self._claim = AsyncJobClaim(queue._core, self._keys, self._rules, worker, ttl, lease)
+        self._claim, self._keys, self._rules = claim, keys, rules
         self._wait_seconds = wait_seconds("timeout", timeout)
         self._open_called = False
         self._is_settled = False

@@ -31,8 +31,8 @@ from ...runtime.async_waiting import call, call_back, check_callback, shielded, 
 from ...runtime.clock import monotonic
 from ...streams.watch import Resumption
 from ..recipe_core import AsyncRecipeCore, kv_of
-from ..recipe_core.watches import has_reliable_progress, watch_after
-from ..watch import AsyncWatch
+from ..recipe_core.watches import watch_after
+from ..watch import AsyncRecipeWatch
 from .watch_loop import AsyncWatchLoop, follow_resets
 
 FIRST_BACKOFF_SECONDS: Final = 0.5
@@ -74,7 +74,7 @@ class AsyncLiveView[V](Mapping[TextKey, V]):
         self._checked_at = monotonic()
         self._callback_worker: Background | None = None
         """Runs the callbacks separately, so that a slow callback cannot stall the watch."""
-        self._watch: AsyncWatch | None = None
+        self._watch: AsyncRecipeWatch | None = None
         self._callbacks: deque[Callable[[Change[V]], object]] = deque()
         self._readers: WeakKeyDictionary[AsyncChanges[V], None] = WeakKeyDictionary()
         self._snapshot: Mapping[str, V] | None = None
@@ -173,7 +173,7 @@ class AsyncLiveView[V](Mapping[TextKey, V]):
         """
         load, known_revision, watch = self._loads, self.revision, self._watch
         # Slices take a round trip each, so they pay off only if progress can end the scan early
-        is_sliced = needs_slices(self._contents.count) and watch and has_reliable_progress(watch)
+        is_sliced = needs_slices(self._contents.count) and watch and watch.has_reliable_progress
         latest = await self._kv.range(
             self._prefix,
             prefix=True,
@@ -432,7 +432,7 @@ class AsyncLiveView[V](Mapping[TextKey, V]):
             finally:
                 self._watch = None
 
-    async def _apply_next(self, watch: AsyncWatch) -> bool:
+    async def _apply_next(self, watch: AsyncRecipeWatch) -> bool:
         """Apply the next batch of events, and return whether the watch is still valid."""
         contents = self._contents
         try:

@@ -16,7 +16,7 @@ from ...recipes.lock_queue import holder_value
 from ...recipes.periods import Every, Task, task_for
 from ...runtime.async_waiting import call, check_callback
 from ...runtime.events import ALARM_ERRORS
-from ..election import AsyncElection
+from ..election import campaign_with_retries, full_name
 from ..lock import AsyncLeadership
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.leases import leases_of
@@ -44,9 +44,8 @@ async def once(
     check_callback("work", work)
     task = task_for(name, every, period, environment.current().local_now())
     own_name, ttl = holder_value(None), to_ttl(ttl)
-    kv, election = kv_of(core), AsyncElection(core, task.election)
-    what = f"election {election._full_name}"
-    campaign = partial(election._campaign_with_retries, own_name, ttl)
+    kv, what = kv_of(core), f"election {full_name(core, task.election)}"
+    campaign = partial(campaign_with_retries, core, task.election, own_name, ttl)
     while True:
         async with AsyncTerm(core) as term:
             errors: deque[EtcdError] = deque(maxlen=1)

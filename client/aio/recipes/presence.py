@@ -17,7 +17,7 @@ from ...runtime.async_waiting import shielded, sleep
 from ...runtime.clock import monotonic
 from ...streams.release import RELEASE_SECONDS
 from ..key_deletion import KeyDeletion
-from ..lease import AsyncLease
+from ..lease import AsyncLease, keeper_of
 from ..recipe_core import AsyncRecipeCore, kv_of
 from .watch_loop import AsyncWatchLoop, follow_resets
 
@@ -148,7 +148,7 @@ class AsyncPresence:
             lease = self._kv.lease(self._ttl)
             await lease.open()
             lease.lost.add_callback(lambda _: self._on_lost())
-            lease._follow_history(lambda _: self._watch_loop.wake())
+            keeper_of(lease).follow_history(lambda _: self._watch_loop.wake())
             self._lease = lease
         if (epoch := self._core.history_epoch) != self._verified_epoch:
             await self._verify()

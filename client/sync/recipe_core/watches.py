@@ -6,11 +6,10 @@ from dataclasses import replace
 from typing import cast
 
 from ...core.key_watch import KeyWatch as KeyWatch
-from ...runtime.clock import monotonic
 from ...streams import watch
 from ...streams.watch import WatchBatch, WatchFilter
 from ..drivers.core import SyncCore
-from ..watch import Watch
+from ..watch import RecipeWatch, Watch
 from . import RecipeCore
 
 
@@ -22,18 +21,13 @@ def watch_after(
     *,
     prefix: bool = False,
     filters: Iterable[WatchFilter] = (),
-) -> Watch:
+) -> RecipeWatch:
     """Create a watch that is not open yet. It reports each resumption, which may hide a restore."""
     whole = cast("SyncCore", core)
     options = watch.watch_after(
         whole.caller, revision, key, range_end, prefix=prefix, filters=filters, notify_resumed=True
     )
-    return Watch(whole, options)
-
-
-def has_reliable_progress(opened: Watch) -> bool:
-    """Return whether a progress request is known to advance a watch, unlike with grpc-proxy."""
-    return opened._machine.has_reliable_progress
+    return RecipeWatch(whole, options)
 
 
 def watch_key(
@@ -59,7 +53,7 @@ class WatchGroup:
 
     def __init__(self, core: RecipeCore) -> None:
         self._core = cast("SyncCore", core)
-        self._watches: list[Watch] = []
+        self._watches: list[RecipeWatch] = []
         self._is_closed = False
 
     def add(
@@ -70,7 +64,7 @@ class WatchGroup:
         after: int = 0,
         filters: Iterable[WatchFilter] = (),
         timeout: float | None = None,
-    ) -> Watch:
+    ) -> RecipeWatch:
         """Open a watch that continues after a read at revision ``after``, or else starts now.
 
         etcd serves a watch that starts in the past from a loop that runs every 100 ms. A waiter
@@ -86,13 +80,13 @@ class WatchGroup:
             options = replace(options, notify_resumed=True)
         if timeout is not None:
             options = replace(options, timeout_seconds=timeout)
-        added = Watch(self._core, options)
+        added = RecipeWatch(self._core, options)
         if self._watches:
-            added._changed = self._watches[0]._changed
+            added.share_wakeups(self._watches[0])
         added.open()
         self._watches.append(added)
         if self._is_closed:
-            added._end()
+            added.end()
         return added
 
     @property
@@ -110,14 +104,14 @@ class WatchGroup:
     def remove(self, *ended: Watch | None) -> None:
         """End some watches. Those that are not in the group are ignored."""
         for each in [one for one in self._watches if one in ended]:
-            each._end()
+            each.end()
             self._watches.remove(each)
 
     def close(self) -> None:
         """End all watches, including later ones. Any thread may call this, even in a callback."""
         self._is_closed = True
         for each in tuple(self._watches):
-            each._end()
+            each.end()
 
     def next_batch(self, seconds: float) -> WatchBatch | None:
         """Wait for a batch of any watch. Return None after ``seconds``, or if the group is closed.
@@ -125,16 +119,7 @@ class WatchGroup:
         Raises:
             EtcdError: A watch cannot resume.
         """
-        deadline, first = monotonic() + seconds, self._watches[0]
-        first._check_usable()
-        with first._changed:
-            while True:
-                for each in self._watches:
-                    if taken := each._try_take():
-                        return each._reading.consume(taken)
-                is_over = any(each._is_over() for each in self._watches)
-                if is_over or not first._wait(deadline):
-                    return None
+        return RecipeWatch.next_batch_of(self._watches, seconds)
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -309,7 +309,7 @@ class JobClaim:
         else:
             self._core.shared.claims[name] = self
 
-    def _end_on_close(self, seconds: float) -> None:
+    def end_on_close(self, seconds: float) -> None:
         """Release the job as the client closes."""
         if (build := self._on_close) is not None:
             self._give_up(build(), seconds)

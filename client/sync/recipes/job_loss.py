@@ -5,7 +5,7 @@ from ...errors import _JobLost
 from ...results import KeyValue
 from ...streams.renewal import LossReason
 from ...telemetry import losses
-from ..lease import Lease, LeaseLoss
+from ..lease import Lease, LeaseLoss, keeper_of
 from ..recipe_core import RecipeCore
 from ..recipe_core.leases import ClaimCheck
 
@@ -14,7 +14,8 @@ class JobLoss(LeaseLoss):
     """The loss signal of a job's lease, which is also set if the claim's key may be gone."""
 
     def __init__(self, core: RecipeCore, lease: Lease, claim: KeyValue) -> None:
-        super().__init__(lease.lost._renewal, lease.lost._refresh)
+        keeper = keeper_of(lease)
+        super().__init__(keeper.renewal, keeper.check_deadline)
         self._key = claim.key
         self._observer = core.caller.observer
         self._own_reason: LossReason | None = None
@@ -29,9 +30,7 @@ class JobLoss(LeaseLoss):
         self._is_checked = True
         self._claim_check.start()
         self.add_callback(self._report)
-        lease.lost._followers[id(self)] = self
-        if lease.lost:
-            self.notify()
+        keeper.add_follower(self)
 
     @property
     def reason(self) -> LossReason | None:

@@ -190,7 +190,9 @@ class JobQueue:
         """
         ttl_seconds = None if ttl is None else to_ttl(ttl)
         check_lease(ttl_seconds, lease)
-        return Job(self, ttl_seconds, lease, to_bytes(worker, "worker"), timeout)
+        keys, rules, name = self._keys, self._rules, to_bytes(worker, "worker")
+        claim = JobClaim(self._core, keys, rules, name, ttl_seconds, lease)
+        return Job(claim, keys, rules, timeout)
 
 
 class Job:
@@ -217,15 +219,9 @@ class Job:
     """
 
     def __init__(
-        self,
-        queue: JobQueue,
-        ttl: int | None,
-        lease: Lease | None,
-        worker: bytes,
-        timeout: Duration | None,
+        self, claim: JobClaim, keys: JobKeys, rules: RetryRules, timeout: Duration | None
     ) -> None:
-        self._keys, self._rules = queue._keys, queue._rules
-        self._claim = JobClaim(queue._core, self._keys, self._rules, worker, ttl, lease)
+        self._claim, self._keys, self._rules = claim, keys, rules
         self._wait_seconds = wait_seconds("timeout", timeout)
         self._open_called = False
         self._is_settled = False

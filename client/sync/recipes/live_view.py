@@ -32,8 +32,8 @@ from ...runtime.clock import monotonic
 from ...runtime.waiting import call, call_back, check_callback, shielded, undone_by
 from ...streams.watch import Resumption
 from ..recipe_core import RecipeCore, kv_of
-from ..recipe_core.watches import has_reliable_progress, watch_after
-from ..watch import Watch
+from ..recipe_core.watches import watch_after
+from ..watch import RecipeWatch
 from .watch_loop import WatchLoop, follow_resets
 
 FIRST_BACKOFF_SECONDS: Final = 0.5
@@ -75,7 +75,7 @@ class LiveView[V](Mapping[TextKey, V]):
         self._checked_at = monotonic()
         self._callback_worker: Background | None = None
         """Runs the callbacks separately, so that a slow callback cannot stall the watch."""
-        self._watch: Watch | None = None
+        self._watch: RecipeWatch | None = None
         self._callbacks: deque[Callable[[Change[V]], object]] = deque()
         self._readers: WeakKeyDictionary[Changes[V], None] = WeakKeyDictionary()
         self._snapshot: Mapping[str, V] | None = None
@@ -174,7 +174,7 @@ class LiveView[V](Mapping[TextKey, V]):
         """
         load, known_revision, watch = self._loads, self.revision, self._watch
         # Slices take a round trip each, so they pay off only if progress can end the scan early
-        is_sliced = needs_slices(self._contents.count) and watch and has_reliable_progress(watch)
+        is_sliced = needs_slices(self._contents.count) and watch and watch.has_reliable_progress
         latest = self._kv.range(
             self._prefix,
             prefix=True,
@@ -433,7 +433,7 @@ class LiveView[V](Mapping[TextKey, V]):
             finally:
                 self._watch = None
 
-    def _apply_next(self, watch: Watch) -> bool:
+    def _apply_next(self, watch: RecipeWatch) -> bool:
         """Apply the next batch of events, and return whether the watch is still valid."""
         contents = self._contents
         try:

@@ -17,7 +17,7 @@ from ...recipes.lock_queue import holder_value
 from ...recipes.periods import Every, Task, task_for
 from ...runtime.events import ALARM_ERRORS
 from ...runtime.waiting import call, check_callback
-from ..election import Election
+from ..election import campaign_with_retries, full_name
 from ..lock import Leadership
 from ..recipe_core import RecipeCore, kv_of
 from ..recipe_core.leases import leases_of
@@ -45,9 +45,8 @@ def once(
     check_callback("work", work)
     task = task_for(name, every, period, environment.current().local_now())
     own_name, ttl = holder_value(None), to_ttl(ttl)
-    kv, election = kv_of(core), Election(core, task.election)
-    what = f"election {election._full_name}"
-    campaign = partial(election._campaign_with_retries, own_name, ttl)
+    kv, what = kv_of(core), f"election {full_name(core, task.election)}"
+    campaign = partial(campaign_with_retries, core, task.election, own_name, ttl)
     while True:
         with Term(core) as term:
             errors: deque[EtcdError] = deque(maxlen=1)

@@ -18,7 +18,7 @@ from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep
 from ...streams.release import RELEASE_SECONDS
 from ..key_deletion import KeyDeletion
-from ..lease import Lease
+from ..lease import Lease, keeper_of
 from ..recipe_core import RecipeCore, kv_of
 from .watch_loop import WatchLoop, follow_resets
 
@@ -149,7 +149,7 @@ class Presence:
             lease = self._kv.lease(self._ttl)
             lease.open()
             lease.lost.add_callback(lambda _: self._on_lost())
-            lease._follow_history(lambda _: self._watch_loop.wake())
+            keeper_of(lease).follow_history(lambda _: self._watch_loop.wake())
             self._lease = lease
         if (epoch := self._core.history_epoch) != self._verified_epoch:
             self._verify()

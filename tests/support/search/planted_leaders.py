@@ -42,7 +42,7 @@ def resigning_first_on_a_thread(original, task):
 
 def without_renewals(original, term, *args):
     original(term, *args)
-    term.leadership._lease._stop(LossReason.CLOSED)
+    term.leadership._lease._keeper._stop(LossReason.CLOSED)
 
 
 def ending_the_task(original, task, error):

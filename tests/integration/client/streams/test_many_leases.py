@@ -33,7 +33,8 @@ def test_leases_behind_a_distant_follower_survive_a_broken_connection(
             cluster.delay(leader, follower, ROUND_TRIP_SECONDS / 2)
             proxy.cut()
             cut_at = clock_that_counts_sleep()
-            eventually(lambda: all(each._renewal.renewed_at > cut_at for each in leases), TTL)
+            renewals = [each._keeper.renewal for each in leases]
+            eventually(lambda: all(each.renewed_at > cut_at for each in renewals), TTL)
             assert sum(view.streams for view in client.endpoints.values()) > 1
             assert not any(lease.lost.is_set() for lease in leases)
             assert len(direct.leases.list()) == LEASES

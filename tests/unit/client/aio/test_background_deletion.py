@@ -83,7 +83,7 @@ def test_a_key_created_while_the_client_closes_is_deleted() -> None:
     creating = one.request
     assert one.given
     one.loop.create_task(one.given.close())
-    one.loop.create_task(one.claim._key._end_on_close(1.0))
+    one.loop.create_task(one.claim._key.end_on_close(1.0))
     one.loop.run_for(0)
     [leaving] = [each for each in one.core.runtime.requests if each is not creating]
     one.core.answer(leaving)

@@ -35,7 +35,7 @@ def release(candidate):
 
 
 def reconnect(candidate):
-    candidate.loop.call_soon(candidate.given._caller.channel.history.suspect)
+    candidate.loop.call_soon(candidate.core.caller.channel.history.suspect)
     candidate.loop.run_for(0)
 
 

@@ -19,7 +19,7 @@ class Thing:
         self.allowed: float | None = None
         self.released = False
 
-    def _end_on_close(self, seconds: float) -> None:
+    def end_on_close(self, seconds: float) -> None:
         self.allowed = seconds
         self._clock[0] += min(self._seconds, seconds)
         if self._fails or self._seconds > seconds:

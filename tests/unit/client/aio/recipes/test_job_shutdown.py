@@ -145,7 +145,7 @@ def close(harness):
     """Close the streams and release the claims, as ``close()`` does before it revokes leases."""
     harness.core.close(ClientClosed("closed"))
     for claim in list(harness.core.shared.claims.values()):
-        harness.do(claim._end_on_close(1))
+        harness.do(claim.end_on_close(1))
 
 
 def assert_one_refund(harness):
