@@ -38,6 +38,7 @@ CODE: Final = {
     "KeyLike]] | Iterable[tuple[KeyLike, KeyLike]]": "KeyLike]]",
     "Awaitable[bool]": "bool",
     "Awaitable[Leadership]": "Leadership",
+    "Awaitable[None]": "None",
     "Awaitable[Outcome]": "Outcome",
     "Awaitable[T]": "T",
     "Awaitable[TxnResult]": "TxnResult",

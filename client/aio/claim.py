@@ -151,10 +151,9 @@ class AsyncClaim:
         self.lost.add_callback(self._report_loss)
 
     def _report_loss(self, reason: LossReason) -> None:
-        caller = self._core.caller
-        key = caller.full_key(self._key.name)
+        key = self._core.full_key(self._key.name)
         if not keeper_of(self._lease).renewal.is_revoked_here:
-            losses.lock_lost(caller.observer, key, reason, self.lost.cause)
+            losses.lock_lost(self._core.observer, key, reason, self.lost.cause)
 
     async def _join(self) -> None:
         """Create the key and wait for this claim's turn."""
@@ -262,7 +261,7 @@ class AsyncClaim:
     @property
     def condition(self) -> Compare:
         """A comparison that is true while the claim is held: ``txn().when(claim.condition)``."""
-        return still_held(self._core.caller.full_key(b""), self.key, self.fence)
+        return still_held(self._core.full_key(b""), self.key, self.fence)
 
     @property
     def lost(self) -> AsyncClaimLoss:

@@ -402,7 +402,7 @@ async def campaign_with_retries(
 
 def full_name(core: AsyncRecipeCore, name: bytes) -> str:
     """Return an election's name with any namespace prefix, for logs and metrics."""
-    return core.caller.full_key(name).decode(errors="replace")
+    return core.full_key(name).decode(errors="replace")
 
 
 async def _work_as(

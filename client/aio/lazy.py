@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from .lock import new_lock as new_lock
     from .maintenance import AsyncMaintenance as AsyncMaintenance
     from .members import AsyncMembers as AsyncMembers
+    from .recipe_core import core_of as core_of
     from .recipes.barrier import AsyncBarrier as AsyncBarrier
     from .recipes.barrier import AsyncDoubleBarrier as AsyncDoubleBarrier
     from .recipes.barrier import new_double_barrier as new_double_barrier
@@ -67,6 +68,7 @@ else:
             "new_lock": ".lock",
             "AsyncMaintenance": ".maintenance",
             "AsyncMembers": ".members",
+            "core_of": ".recipe_core",
             "AsyncBarrier": ".recipes.barrier",
             "AsyncDoubleBarrier": ".recipes.barrier",
             "new_double_barrier": ".recipes.barrier",
@@ -100,5 +102,5 @@ else:
 def load_unary() -> None:
     """Load what unary calls use, because a finalizer cannot import it during shutdown."""
     services = ("AsyncAuth", "AsyncLeases", "AsyncMaintenance", "AsyncMembers")
-    for name in (*services, "new_counter", "stop_mirror", "transact", "update"):
+    for name in (*services, "core_of", "new_counter", "stop_mirror", "transact", "update"):
         globals()["__getattr__"](name)  # a test may have removed this module from sys.modules

@@ -55,7 +55,7 @@ class AsyncLeaderTask:
         self._core = core
         self._client = core.shared.client()
         """Keeps the client from being collected, which would end the task silently."""
-        self._observer = core.caller.observer
+        self._observer = core.observer
         self._name = name
         """The election's name, with any namespace prefix."""
         self._campaign = campaign
@@ -101,7 +101,7 @@ class AsyncLeaderTask:
         self._is_unused = False
         self._worker = self._core.start(self._keep_campaigning)
         try:
-            await self._has_started.wait(self._core.caller.timeout_seconds)
+            await self._has_started.wait(self._core.resolve_timeout())
             if self._rejection is not None:
                 raise self._rejection
         except BaseException:

@@ -104,7 +104,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A counter with ``add()`` and ``value()``.
         """
-        return lazy.new_counter(self._core, name, ttl)
+        return lazy.new_counter(lazy.core_of(self), name, ttl)
 
     @overload
     def mirror(self, prefix: KeyLike) -> lazy.AsyncMirror[bytes]: ...
@@ -121,7 +121,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A cache that loads the keys on entering ``async with``.
         """
-        return lazy.new_mirror(self._core, prefix, values)
+        return lazy.new_mirror(lazy.core_of(self), prefix, values)
 
     def register(
         self,
@@ -158,7 +158,7 @@ class AsyncNamespace(AsyncKV):
             A registration that takes effect on entering ``async with``.
         """
         return lazy.new_registration(
-            self._core,
+            lazy.core_of(self),
             service,
             address,
             metadata=metadata,
@@ -199,7 +199,9 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: An argument is invalid.
         """
-        return lazy.new_services(self._core, service, protected_share, grace, layout, cache_file)
+        return lazy.new_services(
+            lazy.core_of(self), service, protected_share, grace, layout, cache_file
+        )
 
     @overload
     def settings(
@@ -255,7 +257,7 @@ class AsyncNamespace(AsyncKV):
             InvalidArgument: An argument is invalid.
         """
         return lazy.new_settings(
-            self._core,
+            lazy.core_of(self),
             app,
             model,
             env=env,
@@ -293,7 +295,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             The release history, with methods such as ``publish()`` and ``history()``.
         """
-        return lazy.new_releases(self._core, app, model, env, inherits, defaults)
+        return lazy.new_releases(lazy.core_of(self), app, model, env, inherits, defaults)
 
     def election(self, name: KeyLike) -> lazy.AsyncElection:
         """Create a handle for a leader election, compatible with clientv3 and etcdctl.
@@ -304,7 +306,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             An election with ``campaign()``, ``leader()`` and ``observe()``.
         """
-        return lazy.AsyncElection(self._core, name)
+        return lazy.AsyncElection(lazy.core_of(self), name)
 
     async def once(
         self,
@@ -334,7 +336,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             True if this call completed the work, False if it was already done for this period.
         """
-        return await lazy.once(self._core, name, work, every, period, ttl)
+        return await lazy.once(lazy.core_of(self), name, work, every, period, ttl)
 
     def lock(
         self,
@@ -364,7 +366,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(self._core, name, value, ttl, lease, timeout, shared=shared)
+        return lazy.new_lock(lazy.core_of(self), name, value, ttl, lease, timeout, shared=shared)
 
     def semaphore(
         self,
@@ -393,7 +395,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(self._core, name, value, ttl, lease, timeout, limit=limit)
+        return lazy.new_lock(lazy.core_of(self), name, value, ttl, lease, timeout, limit=limit)
 
     def barrier(self, name: KeyLike) -> lazy.AsyncBarrier:
         """Create a handle for a distributed barrier.
@@ -404,7 +406,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A barrier with ``hold()``, ``release()`` and ``wait()``.
         """
-        return lazy.AsyncBarrier(self._core, name)
+        return lazy.AsyncBarrier(lazy.core_of(self), name)
 
     def double_barrier(
         self, name: KeyLike, count: int, *, ttl: Ttl = 10, timeout: Duration | None = None
@@ -420,7 +422,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A barrier for use in ``async with``.
         """
-        return lazy.new_double_barrier(self._core, name, count, ttl, timeout)
+        return lazy.new_double_barrier(lazy.core_of(self), name, count, ttl, timeout)
 
     def queue(
         self,
@@ -445,7 +447,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: ``name`` is empty, or a retry option is out of range.
         """
-        return lazy.AsyncJobQueue(self._core, name, max_attempts, retry_delay)
+        return lazy.AsyncJobQueue(lazy.core_of(self), name, max_attempts, retry_delay)
 
     def party(self, name: KeyLike, value: str | None = None, *, ttl: Ttl = 10) -> lazy.AsyncParty:
         """Join a group and track its members.
@@ -458,4 +460,4 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A party that joins on entering ``async with``.
         """
-        return lazy.new_party(self._core, name, value, ttl)
+        return lazy.new_party(lazy.core_of(self), name, value, ttl)

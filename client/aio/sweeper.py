@@ -125,7 +125,7 @@ class AsyncSweeper:
         """Report the lease's claims that no longer exist, and delete its revived claims."""
         core, log = self._core_of(lease), self._logs[lease]
         intact = await self._check_held(lease)  # first, because listing needs more permissions
-        attached = await core.internal().run_operation(time_to_live, lease.id, keys=True)
+        attached = await core.run_internal(time_to_live, lease.id, keys=True)
         is_conclusive = True
         for key in log.candidates(key for key in attached.keys if key not in intact):
             found = await self._read(key, lease)
@@ -157,7 +157,7 @@ class AsyncSweeper:
         return True
 
     async def _read(self, key: bytes, lease: AsyncLease) -> KeyValue | None:
-        found = await self._core_of(lease).internal().run_operation(range_, key)
+        found = await self._core_of(lease).run_internal(range_, key)
         return found[0] if found.kvs and found[0].lease == lease.id else None
 
     def _delete(self, found: KeyValue, lease: AsyncLease) -> bool:

@@ -92,10 +92,6 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
             return root
         return root.with_options(root.caller.options._replace(metadata=metadata))
 
-    def internal(self) -> Self:
-        """Return a core for the reads that the client makes by itself."""
-        return self._with_caller(self.caller.internal())
-
     def like(self, other: ClientCore[Any]) -> Self:
         """Return this root core with the namespace and the options of another."""
         core, options = self, other.caller.options
@@ -139,19 +135,6 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
         """Raise ClientForked in a forked child."""
         if self.caller.channel.is_forked:
             self.caller.channel.check_open()
-
-    @property
-    def history_epoch(self) -> int:
-        """A number that grows whenever the cluster may have been restored or replaced."""
-        return self.caller.channel.history.epoch
-
-    def suspect_restore(self) -> None:
-        """Begin a new epoch, so that everything that was read before is verified."""
-        self.caller.channel.history.suspect()
-
-    def endpoint_urls(self) -> list[str]:
-        """Return the URLs of the endpoints in use."""
-        return list(self.caller.channel.view())
 
     def for_watches(
         self, *, require_leader: bool, stream: str = ""

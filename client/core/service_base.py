@@ -9,7 +9,22 @@ from ..runtime import forks, shutdown
 from .core import ClientCore
 
 
-class ServiceBase[AnyCore: ClientCore[Any]]:
+class CoreHolder[AnyCore: ClientCore[Any]]:
+    """An object that uses a client's core, but does not expose it."""
+
+    _bound_core: AnyCore
+
+    @property
+    def _core(self) -> AnyCore:
+        return self._bound_core
+
+
+def whole_core[AnyCore: ClientCore[Any]](holder: CoreHolder[AnyCore]) -> AnyCore:
+    """Return the core behind an object. ``.importlinter`` keeps recipes from importing this."""
+    return holder._core
+
+
+class ServiceBase[AnyCore: ClientCore[Any]](CoreHolder[AnyCore]):
     """An object that holds nothing open, so a forked child can rebind it to its own core."""
 
     def __init__(self, core: AnyCore) -> None:

@@ -339,7 +339,7 @@ class Client(Namespace):
             wanted = type(self).__name__
             raise InvalidArgument(f"destination must be another {wanted}; got {destination!r}")
         return lazy.new_mirror_maker(
-            self._core,
+            lazy.core_of(self),
             destination,
             prefix,
             dest_prefix,

@@ -403,7 +403,7 @@ def campaign_with_retries(
 
 def full_name(core: RecipeCore, name: bytes) -> str:
     """Return an election's name with any namespace prefix, for logs and metrics."""
-    return core.caller.full_key(name).decode(errors="replace")
+    return core.full_key(name).decode(errors="replace")
 
 
 def _work_as(leadership: Leadership, work: Callable[[Leadership], object]) -> object:

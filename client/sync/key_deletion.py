@@ -35,7 +35,7 @@ class KeyDeletion:
         on_unverified: Callable[[Exception], None] | None = None,
     ) -> None:
         self._core = core
-        self._context = core.caller.hook_context()
+        self._context = core.hook_context()
         self._own = own
         self._on_deleted = on_deleted
         self._on_unverified = on_unverified or on_deleted
@@ -90,7 +90,7 @@ class KeyDeletion:
     def _revision_if_exists(self) -> int:
         """Return the store's revision if the key still exists, or 0 if it does not."""
         with variables_of(self._context):
-            found = self._core.internal().run_operation(range_, self._own.key)
+            found = self._core.run_internal(range_, self._own.key)
         exists = found.kvs and found[0].create_revision == self._own.create_revision
         return found.revision if exists else 0
 

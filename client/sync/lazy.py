@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from .lock import new_lock as new_lock
     from .maintenance import Maintenance as Maintenance
     from .members import Members as Members
+    from .recipe_core import core_of as core_of
     from .recipes.barrier import Barrier as Barrier
     from .recipes.barrier import DoubleBarrier as DoubleBarrier
     from .recipes.barrier import new_double_barrier as new_double_barrier
@@ -68,6 +69,7 @@ else:
             "new_lock": ".lock",
             "Maintenance": ".maintenance",
             "Members": ".members",
+            "core_of": ".recipe_core",
             "Barrier": ".recipes.barrier",
             "DoubleBarrier": ".recipes.barrier",
             "new_double_barrier": ".recipes.barrier",
@@ -101,7 +103,7 @@ else:
 def load_unary() -> None:
     """Load what unary calls use, because a finalizer cannot import it during shutdown."""
     services = ("Auth", "Leases", "Maintenance", "Members")
-    for name in (*services, "new_counter", "stop_mirror", "transact", "update"):
+    for name in (*services, "core_of", "new_counter", "stop_mirror", "transact", "update"):
         globals()["__getattr__"](name)  # a test may have removed this module from sys.modules
 
 

@@ -56,7 +56,7 @@ class LeaderTask:
         self._core = core
         self._client = core.shared.client()
         """Keeps the client from being collected, which would end the task silently."""
-        self._observer = core.caller.observer
+        self._observer = core.observer
         self._name = name
         """The election's name, with any namespace prefix."""
         self._campaign = campaign
@@ -102,7 +102,7 @@ class LeaderTask:
         self._is_unused = False
         self._worker = self._core.start(self._keep_campaigning)
         try:
-            self._has_started.wait(self._core.caller.timeout_seconds)
+            self._has_started.wait(self._core.resolve_timeout())
             if self._rejection is not None:
                 raise self._rejection
         except BaseException:

@@ -105,7 +105,7 @@ class Namespace(KV):
         Returns:
             A counter with ``add()`` and ``value()``.
         """
-        return lazy.new_counter(self._core, name, ttl)
+        return lazy.new_counter(lazy.core_of(self), name, ttl)
 
     @overload
     def mirror(self, prefix: KeyLike) -> lazy.Mirror[bytes]: ...
@@ -122,7 +122,7 @@ class Namespace(KV):
         Returns:
             A cache that loads the keys on entering ``with``.
         """
-        return lazy.new_mirror(self._core, prefix, values)
+        return lazy.new_mirror(lazy.core_of(self), prefix, values)
 
     def register(
         self,
@@ -159,7 +159,7 @@ class Namespace(KV):
             A registration that takes effect on entering ``with``.
         """
         return lazy.new_registration(
-            self._core,
+            lazy.core_of(self),
             service,
             address,
             metadata=metadata,
@@ -200,7 +200,9 @@ class Namespace(KV):
         Raises:
             InvalidArgument: An argument is invalid.
         """
-        return lazy.new_services(self._core, service, protected_share, grace, layout, cache_file)
+        return lazy.new_services(
+            lazy.core_of(self), service, protected_share, grace, layout, cache_file
+        )
 
     @overload
     def settings(
@@ -256,7 +258,7 @@ class Namespace(KV):
             InvalidArgument: An argument is invalid.
         """
         return lazy.new_settings(
-            self._core,
+            lazy.core_of(self),
             app,
             model,
             env=env,
@@ -294,7 +296,7 @@ class Namespace(KV):
         Returns:
             The release history, with methods such as ``publish()`` and ``history()``.
         """
-        return lazy.new_releases(self._core, app, model, env, inherits, defaults)
+        return lazy.new_releases(lazy.core_of(self), app, model, env, inherits, defaults)
 
     def election(self, name: KeyLike) -> lazy.Election:
         """Create a handle for a leader election, compatible with clientv3 and etcdctl.
@@ -305,7 +307,7 @@ class Namespace(KV):
         Returns:
             An election with ``campaign()``, ``leader()`` and ``observe()``.
         """
-        return lazy.Election(self._core, name)
+        return lazy.Election(lazy.core_of(self), name)
 
     def once(
         self,
@@ -335,7 +337,7 @@ class Namespace(KV):
         Returns:
             True if this call completed the work, False if it was already done for this period.
         """
-        return lazy.once(self._core, name, work, every, period, ttl)
+        return lazy.once(lazy.core_of(self), name, work, every, period, ttl)
 
     def lock(
         self,
@@ -365,7 +367,7 @@ class Namespace(KV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(self._core, name, value, ttl, lease, timeout, shared=shared)
+        return lazy.new_lock(lazy.core_of(self), name, value, ttl, lease, timeout, shared=shared)
 
     def semaphore(
         self,
@@ -394,7 +396,7 @@ class Namespace(KV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(self._core, name, value, ttl, lease, timeout, limit=limit)
+        return lazy.new_lock(lazy.core_of(self), name, value, ttl, lease, timeout, limit=limit)
 
     def barrier(self, name: KeyLike) -> lazy.Barrier:
         """Create a handle for a distributed barrier.
@@ -405,7 +407,7 @@ class Namespace(KV):
         Returns:
             A barrier with ``hold()``, ``release()`` and ``wait()``.
         """
-        return lazy.Barrier(self._core, name)
+        return lazy.Barrier(lazy.core_of(self), name)
 
     def double_barrier(
         self, name: KeyLike, count: int, *, ttl: Ttl = 10, timeout: Duration | None = None
@@ -421,7 +423,7 @@ class Namespace(KV):
         Returns:
             A barrier for use in ``with``.
         """
-        return lazy.new_double_barrier(self._core, name, count, ttl, timeout)
+        return lazy.new_double_barrier(lazy.core_of(self), name, count, ttl, timeout)
 
     def queue(
         self,
@@ -446,7 +448,7 @@ class Namespace(KV):
         Raises:
             InvalidArgument: ``name`` is empty, or a retry option is out of range.
         """
-        return lazy.JobQueue(self._core, name, max_attempts, retry_delay)
+        return lazy.JobQueue(lazy.core_of(self), name, max_attempts, retry_delay)
 
     def party(self, name: KeyLike, value: str | None = None, *, ttl: Ttl = 10) -> lazy.Party:
         """Join a group and track its members.
@@ -459,7 +461,7 @@ class Namespace(KV):
         Returns:
             A party that joins on entering ``with``.
         """
-        return lazy.new_party(self._core, name, value, ttl)
+        return lazy.new_party(lazy.core_of(self), name, value, ttl)
 
 
 __generated__ = True  # for runtime/reentrancy.py

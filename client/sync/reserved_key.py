@@ -50,7 +50,7 @@ class ReservedKey:
 
     @property
     def _full_name(self) -> bytes:
-        return self._core.caller.full_key(self.name)
+        return self._core.full_key(self.name)
 
     # Reserving
 

@@ -126,7 +126,7 @@ class Sweeper:
         """Report the lease's claims that no longer exist, and delete its revived claims."""
         core, log = self._core_of(lease), self._logs[lease]
         intact = self._check_held(lease)  # first, because listing needs more permissions
-        attached = core.internal().run_operation(time_to_live, lease.id, keys=True)
+        attached = core.run_internal(time_to_live, lease.id, keys=True)
         is_conclusive = True
         for key in log.candidates(key for key in attached.keys if key not in intact):
             found = self._read(key, lease)
@@ -158,7 +158,7 @@ class Sweeper:
         return True
 
     def _read(self, key: bytes, lease: Lease) -> KeyValue | None:
-        found = self._core_of(lease).internal().run_operation(range_, key)
+        found = self._core_of(lease).run_internal(range_, key)
         return found[0] if found.kvs and found[0].lease == lease.id else None
 
     def _delete(self, found: KeyValue, lease: Lease) -> bool:

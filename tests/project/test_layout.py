@@ -30,18 +30,6 @@ def test_installed_modules_use_relative_imports():
                     assert not re.match(r"\w+ etcd_pinwheel\b", ast.unparse(node)), path
 
 
-def test_recipes_do_not_take_the_core_from_another_object():
-    """That needs no import, so import-linter cannot see it. ``core_of`` narrows the type."""
-    reach = re.compile(r"\._caller\b|\._bound_core\b|(?<!\bself)(?<!JobClaim\(queue)\._core\b")
-    recipes = [
-        path
-        for path in (ROOT / "client" / "aio").rglob("*.py")
-        if re.search(r"^from \.+recipe_core", path.read_text("utf-8"), re.MULTILINE)
-    ]
-    assert len(recipes) > 20
-    assert [path for path in recipes if reach.search(path.read_text("utf-8"))] == []
-
-
 @pytest.mark.parametrize("directory", CODE_DIRECTORIES)
 def test_files_and_functions_stay_readable(directory):
     for path in set((ROOT / directory).rglob("*.py")) - {GENERATED_TABLE}:

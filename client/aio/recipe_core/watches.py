@@ -2,12 +2,11 @@
 
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from typing import cast
 
 from ...core.key_watch import KeyWatch as KeyWatch
+from ...core.service_base import whole_core
 from ...streams import watch
 from ...streams.watch import WatchBatch, WatchFilter
-from ..drivers.core import AsyncCore
 from ..watch import AsyncRecipeWatch, AsyncWatch
 from . import AsyncRecipeCore
 
@@ -22,7 +21,7 @@ def watch_after(
     filters: Iterable[WatchFilter] = (),
 ) -> AsyncRecipeWatch:
     """Create a watch that is not open yet. It reports each resumption, which may hide a restore."""
-    whole = cast("AsyncCore", core)
+    whole = whole_core(core)
     options = watch.watch_after(
         whole.caller, revision, key, range_end, prefix=prefix, filters=filters, notify_resumed=True
     )
@@ -40,7 +39,7 @@ def watch_key(
     notify_resumed: bool = False,
 ) -> KeyWatch:
     """Start a watch on one key that runs callbacks, and so needs no thread or task."""
-    whole = cast("AsyncCore", core)
+    whole = whole_core(core)
     options = watch.watch_after(
         whole.caller, revision, key, filters=filters, notify_resumed=notify_resumed
     )
@@ -51,7 +50,7 @@ class AsyncWatchGroup:
     """The watches of one waiter. Each reports its resumptions, which may hide a restore."""
 
     def __init__(self, core: AsyncRecipeCore) -> None:
-        self._core = cast("AsyncCore", core)
+        self._core = whole_core(core)
         self._watches: list[AsyncRecipeWatch] = []
         self._is_closed = False
 

@@ -82,7 +82,7 @@ class AsyncWaiter:
         """Return the timeout of a request. None, before the wait has begun, is the client's."""
         if not self._is_waiting:
             return None
-        return min(max(self._deadline - monotonic(), at_least), self._core.caller.timeout_seconds)
+        return min(max(self._deadline - monotonic(), at_least), self._core.resolve_timeout())
 
     async def _watch(
         self, span: Span, after: int, without: WatchFilter = WatchFilter.NOPUT

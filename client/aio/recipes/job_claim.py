@@ -63,7 +63,7 @@ class AsyncJobClaim:
         self._dedicated_ttl = ttl
         """TTL of the claim's dedicated lease, or None if the application supplied the lease."""
         self.lease = lease
-        self.namespace = core.caller.full_key(b"")
+        self.namespace = core.full_key(b"")
         self.taken: Taken | None = None
         self.lost: AsyncJobLoss | None = None
         self._last_bid: Bid | None = None
@@ -285,7 +285,7 @@ class AsyncJobClaim:
         if self._dedicated_ttl is None and self.lease is not None and (bid := self._last_bid):
             log = AsyncSweeper.of(self._core).log_of(self.lease)
             for job in bid.jobs:
-                log.add(self._core.caller.full_key(self._keys.claims + job.id), bid.worker)
+                log.add(self._core.full_key(self._keys.claims + job.id), bid.worker)
 
     async def _end_lease(self) -> None:
         if self._dedicated_ttl is not None and self.lease is not None:

@@ -55,7 +55,7 @@ class AsyncJobSearch:
         contentions = core.shared.singleton(
             Contentions, lambda: Contentions(environment.new_random())
         )
-        self._contention = contentions.of(core.caller.full_key(keys.prefix))
+        self._contention = contentions.of(core.full_key(keys.prefix))
         self._read_seconds = 0.0
         """The time that it last took to read the queue."""
         self._bidder = 0
@@ -194,6 +194,6 @@ class AsyncJobSearch:
         return None
 
     async def _commit(self, txn: Txn, deadline: float = math.inf) -> TxnResult:
-        caller = self._core.caller
-        seconds = min(caller.timeout_seconds, max(deadline - monotonic(), MIN_TIMEOUT_SECONDS))
+        seconds_left = max(deadline - monotonic(), MIN_TIMEOUT_SECONDS)
+        seconds = min(self._core.resolve_timeout(), seconds_left)
         return await self._core.run_operation(commit_until_known, txn, seconds)

@@ -158,7 +158,7 @@ class AsyncLiveView[V](Mapping[TextKey, V]):
             WaitTimedOut: The cache did not catch up in time.
             InvalidArgument: The cache was closed before it caught up.
         """
-        seconds = self._core.caller.resolve_timeout(timeout)
+        seconds = self._core.resolve_timeout(timeout)
         deadline = monotonic() + seconds
         while True:
             with suppress(Compacted, FutureRevision):  # the first read is outdated

@@ -104,8 +104,8 @@ class AsyncMirrorCopy:
         now = environment.utc_now()
         facts = await look_at(source, found, self._route.prefix)
         is_source = facts.cluster_id == cluster_id and await self._is_the_store_of(source)
-        prefix = core_of(source).caller.full_key(self._route.prefix)
-        dest_prefix = core_of(self._kv).caller.full_key(self._route.dest_prefix)
+        prefix = core_of(source).full_key(self._route.prefix)
+        dest_prefix = core_of(self._kv).full_key(self._route.dest_prefix)
         if is_source and overlap(prefix, dest_prefix):
             raise MirrorConflict(
                 "the destination is the source itself, and the prefixes"
@@ -385,7 +385,7 @@ async def read_page(
     while True:
         request = range_request(first, prefix_end(prefix), limit=limit, revision=revision)
         try:
-            return RangeResult.of(await core_of(kv).execute(windows.read, request))
+            return RangeResult.of(await core_of(kv).run_operation(windows.read, request))
         except ReplyTooLarge:
             if limit <= 1:
                 raise

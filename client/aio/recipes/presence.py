@@ -70,11 +70,16 @@ class AsyncPresence:
         when an application starts. Permanent errors are raised.
         """
         self.start()
-        deadline = monotonic() + self._core.caller.timeout_seconds
+        deadline = monotonic() + self._core.resolve_timeout()
         await self._watch_loop.until(lambda: self.is_settled or self._permanent_error, deadline)
         if error := self._permanent_error:
             await self.close()
             raise error
+
+    @property
+    def has_keys(self) -> bool:
+        """Whether the store is believed to hold the desired keys, and there are any."""
+        return self.is_settled and bool(self._written)
 
     @property
     def _permanent_error(self) -> Exception | None:
@@ -106,7 +111,7 @@ class AsyncPresence:
 
     async def _resync(self, seconds: float) -> None:
         if self._lease is not None:  # otherwise, the first write may not be due yet
-            self._core.suspect_restore()
+            self._core.history.suspect()
             self._watch_loop.wake()
             await self._watch_loop.catch_up(seconds)
 
@@ -150,7 +155,7 @@ class AsyncPresence:
             lease.lost.add_callback(lambda _: self._on_lost())
             keeper_of(lease).follow_history(lambda _: self._watch_loop.wake())
             self._lease = lease
-        if (epoch := self._core.history_epoch) != self._verified_epoch:
+        if (epoch := self._core.history.epoch) != self._verified_epoch:
             await self._verify()
             self._verified_epoch = epoch
         wanted = self._entries(self._lease.id)

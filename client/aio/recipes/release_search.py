@@ -16,11 +16,13 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import Final
 
+from ...error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ...errors import Compacted, PermissionDenied, SettingsError
 from ...recipes.configuration.cache_file import Releases
 from ...recipes.configuration.fallback import Fallback, repair_commands
 from ...recipes.configuration.release import Layer, Pointer, Release, SettingsUser
 from ...results import RangeResult
+from ...runtime.clock import monotonic
 from ..recipe_core import AsyncRecipeCore, kv_of
 
 MAX_READS: Final = 50
@@ -75,7 +77,7 @@ class ReleaseSearch:
         self._layers = layers
         self._instance, self._labels = instance, labels
         self._accepts = accepts
-        self._deadline = core.caller.deadline(None)
+        self._deadline = monotonic() + core.resolve_timeout()
         self._reads = 0
         self._stored: dict[tuple[Layer, int], tuple[Release | None, int]] = {}
         self._rejected: list[Mapping[Layer, int]] = []
@@ -95,7 +97,7 @@ class ReleaseSearch:
             for layer, number in wanted.items():
                 if number != numbers[layer] and await self._if_valid(numbers | {layer: number}):
                     numbers = numbers | {layer: number}
-            namespace = self._core.caller.full_key(b"").decode(errors="surrogateescape")
+            namespace = self._core.full_key(b"").decode(errors="surrogateescape")
             commands = [
                 command
                 for each in cursors
@@ -202,7 +204,7 @@ class ReleaseSearch:
         if self._reads == MAX_READS:
             raise _OutOfReads
         self._reads += 1
-        seconds = self._core.caller.left(self._deadline)
+        seconds = max(self._deadline - monotonic(), MIN_ATTEMPT_SECONDS)
         return await self._kv.range(
             key, prefix=bool(limit), limit=limit, revision=revision, timeout=seconds
         )

@@ -180,7 +180,7 @@ class AsyncServices(AsyncLiveView[Instance]):
                 cached = await run_blocking(self._cache_file.read)
             except UnusableCacheFile as error:
                 cache_problem = str(error)
-        seconds = min(START_SECONDS, self._core.caller.timeout_seconds)
+        seconds = min(START_SECONDS, self._core.resolve_timeout())
         try:
             await self._read(None if cached is None else seconds)
         except EtcdError as error:
@@ -241,7 +241,7 @@ def new_services(
     share, grace_seconds = check_share(protected_share), required_seconds("grace", grace)
     contents = LiveInstances(name, layout, share, grace_seconds)
     prefix = to_bytes(layout.prefix(name))
-    owner = core.caller.full_key(prefix).decode(errors="backslashreplace")
+    owner = core.full_key(prefix).decode(errors="backslashreplace")
     path = cache_path(cache_file, is_isolated=uses_test_server(core))
     file = None if path is None else InstanceCacheFile(path, owner)
     return AsyncServices(core, prefix, contents, file)

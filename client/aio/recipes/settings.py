@@ -580,7 +580,7 @@ def new_settings(
     start_on_last_valid: bool = False,
 ) -> AsyncLiveSettings[Any]:
     """Implement :meth:`AsyncClient.settings`."""
-    namespace = core.caller.full_key(b"").decode(errors="backslashreplace")
+    namespace = core.full_key(b"").decode(errors="backslashreplace")
     path = cache_path(cache_file, is_isolated=uses_test_server(core))
     options = SettingsOptions(
         layers(app, env, inherits),

@@ -22,6 +22,7 @@ from typing import Final, NamedTuple
 from ....protos.errors import Code
 from ....protos.rpcs import KV_TXN
 from ...error_handler.retry_modes import Retry
+from ...error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ...errors import ClientClosed, EtcdError, LeaseNotFound, TimedOut
 from ...operations.stm import CommitTimes, StmAttempt, timed_out
 from ...results import TxnResult
@@ -29,7 +30,7 @@ from ...runtime.async_waiting import Condition, Event, can_wait, run_until, runn
 from ...runtime.contexts import variables_of
 from ...runtime.flow import DEADLINE_TEXT
 from ..kv import AsyncKV
-from ..recipe_core import core_of
+from ..recipe_core import AsyncRecipeCore
 
 STALL_SECONDS: Final = 0.25
 """The time by which a holder's function or commit may be late before it loses the turn."""
@@ -82,9 +83,9 @@ class _Line:
         best = None
         for each in self.waiting:
             if not each._merged:
-                if each._deadline >= safe_deadline:
+                if each.deadline >= safe_deadline:
                     return each
-                if best is None or each._deadline > best._deadline:
+                if best is None or each.deadline > best.deadline:
                     best = each
         return best
 
@@ -125,28 +126,27 @@ class _Lines:
 class AsyncTurn:
     """The place of one call among the others of its client. The call must finish with ``end``."""
 
-    def __init__(self, kv: AsyncKV, deadline: float, addition: Addition | None) -> None:
+    def __init__(
+        self,
+        kv: AsyncKV,
+        core: AsyncRecipeCore,
+        deadline: float,
+        now: Callable[[], float],
+        addition: Addition | None,
+    ) -> None:
         self._kv = kv
-        self._core = core = core_of(kv)
-        caller = core.caller
-        self._now = caller.now
+        self._core = core
+        self._now = now
         self._lines = core.shared.singleton(_Lines, _Lines)
         self._can_wait = can_wait()
         self._owner = running() if self._can_wait else None
-        self._deadline = deadline
+        self.deadline = deadline
         self._timeout = timeout = deadline - self._now()
         self._rank = self._now() + min(timeout / 2, MAX_OVERTAKE_SECONDS)
         self._addition = addition
-        self._identity: Hashable = object()
-        if not caller.has_interceptors:  # they may take an identity from anywhere, or edit values
-            options = caller.options
-            self._identity = (
-                caller.full_key(b""),
-                options.metadata,
-                id(options.retry_policy),
-                options.endpoint_timeout,
-                core.history_epoch,
-            )
+        identity = core.call_identity()
+        self._has_interceptors = identity is None
+        self._identity: Hashable = identity or object()
         # The timeout paces the retries of a commit, so it must be similar. No boundary is at 2^n s.
         pace = timeout if timeout == inf else frexp(timeout * 1.1)[1]
         self._group = addition and (self._identity, addition.ttl_seconds, pace)
@@ -177,7 +177,7 @@ class AsyncTurn:
 
     def _has_time(self, delay: float = 0.0, *, is_retry: bool) -> bool:
         needed = self._lines.commit_times.needed(self._timeout, is_retry=is_retry)
-        return self._now() + delay + needed < self._deadline
+        return self._now() + delay + needed < self.deadline
 
     def begin_run(self) -> None:
         """Note that the function is about to run, which may take any time."""
@@ -203,12 +203,11 @@ class AsyncTurn:
             WaitTimedOut: Too little time is left for a commit.
         """
         self._check_time()
-        caller = self._core.caller
         # An interceptor may map one name to several keys, which only their creation tells apart
         names: list[Hashable] = [
-            (caller.full_key(key), created if caller.has_interceptors else 0)
+            (self._core.full_key(key), created if self._has_interceptors else 0)
             for key, created in attempt.replaced_keys().items()
-            if created or not caller.has_interceptors
+            if created or not self._has_interceptors
         ]
         if not (names and self._can_wait) or self._core.is_forked:
             return None
@@ -261,7 +260,7 @@ class AsyncTurn:
     async def _wait(self, line: _Line, attempt: StmAttempt) -> StmAttempt | None:
         while True:
             with self._lines.lock:
-                seconds = self._deadline - self._now()
+                seconds = self.deadline - self._now()
                 if merged := self._merged:
                     if merged.outcome is not None or seconds <= 0:
                         _response_of(merged)
@@ -344,7 +343,7 @@ class AsyncTurn:
         if self._addition and self._has_waiters():
             response = await self._commit_merged(attempt, self._addition.key)
         if response is None:
-            response = await self._commit(attempt, retry, self._deadline)
+            response = await self._commit(attempt, retry, self.deadline)
         self._lines.commit_times.add(self._now() - began)
         if self._has_waiters():
             self._publish(attempt, response)
@@ -354,7 +353,7 @@ class AsyncTurn:
         """Let other writers commit. They learn of each commit only after the next has been sent."""
         times = self._lines.commit_times
         gap, ample = times.gap(), times.ample()
-        if self._now() + gap + ample < self._deadline:
+        if self._now() + gap + ample < self.deadline:
             for line in self._held:
                 line.streak = 0
             self._expect(gap + ample)
@@ -363,7 +362,8 @@ class AsyncTurn:
     async def _commit(self, attempt: StmAttempt, retry: Retry, deadline: float) -> TxnResult:
         txn = attempt.commit()
         assert txn is not None
-        return await self._kv.commit(txn, retry=retry, timeout=self._core.caller.left(deadline))
+        seconds = max(deadline - self._now(), MIN_ATTEMPT_SECONDS)
+        return await self._kv.commit(txn, retry=retry, timeout=seconds)
 
     def _has_waiters(self) -> bool:
         return any(line.waiting for line in self._held) and not self._core.is_forked
@@ -409,7 +409,7 @@ class AsyncTurn:
             attempt.amend(key, own)
             return None
         try:
-            await merged.ended.wait(max(self._deadline - self._now(), 0.0))
+            await merged.ended.wait(max(self.deadline - self._now(), 0.0))
         finally:
             with self._lines.lock:
                 merged.drop_call()
@@ -426,7 +426,7 @@ class AsyncTurn:
 
     async def _send(self, merged: _MergedCommit, attempt: StmAttempt, context: Context) -> None:
         """Send a merged commit, for as long as any of its calls may wait for it."""
-        deadline = max(each._deadline for each in (self, *merged.passengers))
+        deadline = max(each.deadline for each in (self, *merged.passengers))
         commit = partial(self._commit, attempt, "exactly_once", deadline)
         outcome: TxnResult | Exception | None
         outcome = ClientClosed("the client's event loop is shutting down")

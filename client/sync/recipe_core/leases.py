@@ -2,31 +2,30 @@
 """The leases of recipes, and the checks of the claims on them."""
 
 from collections.abc import Callable
-from typing import cast
 
 from ...core.claim_checks import HeldKey
+from ...core.service_base import whole_core
 from ...operations.lease import revoke_until_known
 from ...results import KeyValue
 from ...streams.lease import open_until_known
-from ..drivers.core import SyncCore
 from ..lease import Lease, Leases
 from . import RecipeCore
 
 
 def leases_of(core: RecipeCore) -> Leases:
     """Create the API for lease calls by ID."""
-    return Leases(cast("SyncCore", core))
+    return Leases(whole_core(core))
 
 
 def dedicated_lease(core: RecipeCore, ttl: int) -> Lease:
     """Create the lease of one claim. Opening it repeats a grant whose outcome is unknown."""
-    whole = cast("SyncCore", core)
+    whole = whole_core(core)
     return Lease(whole, open_until_known(whole.caller, ttl))
 
 
 def revoke_after_close(core: RecipeCore, lease_id: int, seconds: float) -> None:
     """Revoke a lease of a client that has closed, on a new connection."""
-    closed = cast("SyncCore", core)
+    closed = whole_core(core)
     fresh = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
     try:
         fresh.run_operation(revoke_until_known, lease_id, seconds)
@@ -45,7 +44,7 @@ class ClaimCheck:
         on_missing: Callable[[], None],
         on_unverified: Callable[[Exception | None], None],
     ) -> None:
-        whole = cast("SyncCore", core)
+        whole = whole_core(core)
         caller, self._checks = whole.caller, whole.claim_checks()
         self.full_key = caller.full_key(own.key)
         self._held = HeldKey(

@@ -3,12 +3,11 @@
 
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from typing import cast
 
 from ...core.key_watch import KeyWatch as KeyWatch
+from ...core.service_base import whole_core
 from ...streams import watch
 from ...streams.watch import WatchBatch, WatchFilter
-from ..drivers.core import SyncCore
 from ..watch import RecipeWatch, Watch
 from . import RecipeCore
 
@@ -23,7 +22,7 @@ def watch_after(
     filters: Iterable[WatchFilter] = (),
 ) -> RecipeWatch:
     """Create a watch that is not open yet. It reports each resumption, which may hide a restore."""
-    whole = cast("SyncCore", core)
+    whole = whole_core(core)
     options = watch.watch_after(
         whole.caller, revision, key, range_end, prefix=prefix, filters=filters, notify_resumed=True
     )
@@ -41,7 +40,7 @@ def watch_key(
     notify_resumed: bool = False,
 ) -> KeyWatch:
     """Start a watch on one key that runs callbacks, and so needs no thread or task."""
-    whole = cast("SyncCore", core)
+    whole = whole_core(core)
     options = watch.watch_after(
         whole.caller, revision, key, filters=filters, notify_resumed=notify_resumed
     )
@@ -52,7 +51,7 @@ class WatchGroup:
     """The watches of one waiter. Each reports its resumptions, which may hide a restore."""
 
     def __init__(self, core: RecipeCore) -> None:
-        self._core = cast("SyncCore", core)
+        self._core = whole_core(core)
         self._watches: list[RecipeWatch] = []
         self._is_closed = False
 

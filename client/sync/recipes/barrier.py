@@ -32,7 +32,7 @@ class Barrier:
         self._core = core
         self._kv = kv_of(core)
         self.name = to_bytes(name, "name")
-        self._full_name = core.caller.full_key(self.name)
+        self._full_name = core.full_key(self.name)
 
     def hold(self, *, lease: LeaseLike | None = None) -> bool:
         """Close the barrier. If this call is interrupted after closing it, it reopens the barrier.

@@ -17,7 +17,7 @@ class JobLoss(LeaseLoss):
         keeper = keeper_of(lease)
         super().__init__(keeper.renewal, keeper.check_deadline)
         self._key = claim.key
-        self._observer = core.caller.observer
+        self._observer = core.observer
         self._own_reason: LossReason | None = None
         self._own_cause: Exception | None = None
         self._claim_check = ClaimCheck(

@@ -56,7 +56,7 @@ class JobSearch:
         contentions = core.shared.singleton(
             Contentions, lambda: Contentions(environment.new_random())
         )
-        self._contention = contentions.of(core.caller.full_key(keys.prefix))
+        self._contention = contentions.of(core.full_key(keys.prefix))
         self._read_seconds = 0.0
         """The time that it last took to read the queue."""
         self._bidder = 0
@@ -195,8 +195,8 @@ class JobSearch:
         return None
 
     def _commit(self, txn: Txn, deadline: float = math.inf) -> TxnResult:
-        caller = self._core.caller
-        seconds = min(caller.timeout_seconds, max(deadline - monotonic(), MIN_TIMEOUT_SECONDS))
+        seconds_left = max(deadline - monotonic(), MIN_TIMEOUT_SECONDS)
+        seconds = min(self._core.resolve_timeout(), seconds_left)
         return self._core.run_operation(commit_until_known, txn, seconds)
 
 

@@ -144,7 +144,7 @@ class MirrorMaker:
         seconds = wait_seconds("timeout", timeout)
         deadline = monotonic() + seconds
         self._check_open()
-        read_seconds = min(seconds, self._core.caller.timeout_seconds)
+        read_seconds = min(seconds, self._core.resolve_timeout())
         target = self._target(read_seconds, finds_last_put=False)
         idle_seconds = min(MEASURE_INTERVAL_SECONDS, seconds / 2)
         reached, since = self._meter.reached, monotonic()
@@ -343,7 +343,7 @@ class MirrorMaker:
         except TimedOut:  # the network may be slow
             self._page_keys = max(1, limit // 4)
             raise
-        was_quick = monotonic() - began < self._core.caller.timeout_seconds / 4
+        was_quick = monotonic() - began < self._core.resolve_timeout() / 4
         self._page_keys = next_page_keys(limit, found.kvs, was_quick=was_quick)
         self._reached(self._position)
 
@@ -548,9 +548,7 @@ def new_mirror_maker(
         if value.startswith(OWN_KEYS):
             raise InvalidArgument(f"{name} must not start with {OWN_KEYS!r}")
     other = core_of(destination)
-    if other.shared is core.shared and overlap(
-        core.caller.full_key(start), other.caller.full_key(there)
-    ):
+    if other.shared is core.shared and overlap(core.full_key(start), other.full_key(there)):
         raise InvalidArgument(
             f"dest_prefix must not overlap prefix in one cluster; got {there!r} and {start!r}"
         )

@@ -71,11 +71,16 @@ class Presence:
         when an application starts. Permanent errors are raised.
         """
         self.start()
-        deadline = monotonic() + self._core.caller.timeout_seconds
+        deadline = monotonic() + self._core.resolve_timeout()
         self._watch_loop.until(lambda: self.is_settled or self._permanent_error, deadline)
         if error := self._permanent_error:
             self.close()
             raise error
+
+    @property
+    def has_keys(self) -> bool:
+        """Whether the store is believed to hold the desired keys, and there are any."""
+        return self.is_settled and bool(self._written)
 
     @property
     def _permanent_error(self) -> Exception | None:
@@ -107,7 +112,7 @@ class Presence:
 
     def _resync(self, seconds: float) -> None:
         if self._lease is not None:  # otherwise, the first write may not be due yet
-            self._core.suspect_restore()
+            self._core.history.suspect()
             self._watch_loop.wake()
             self._watch_loop.catch_up(seconds)
 
@@ -151,7 +156,7 @@ class Presence:
             lease.lost.add_callback(lambda _: self._on_lost())
             keeper_of(lease).follow_history(lambda _: self._watch_loop.wake())
             self._lease = lease
-        if (epoch := self._core.history_epoch) != self._verified_epoch:
+        if (epoch := self._core.history.epoch) != self._verified_epoch:
             self._verify()
             self._verified_epoch = epoch
         wanted = self._entries(self._lease.id)

@@ -30,7 +30,7 @@ from ...runtime.waiting import (
     sleep,
     undone_by,
 )
-from ..recipe_core import RecipeCore
+from ..recipe_core import RecipeCore, endpoint_urls
 from .presence import Entries, Presence
 
 MISSED_CHECKS: Final = 3
@@ -90,8 +90,7 @@ class Registration:
     @property
     def registered(self) -> bool:
         """Whether the instance is discoverable, as far as this client knows."""
-        exists = self._presence.is_settled and bool(self._presence._written)
-        return exists and self._is_wanted and not self._core.is_forked
+        return self._presence.has_keys and self._is_wanted and not self._core.is_forked
 
     @property
     def last_error(self) -> str:
@@ -154,14 +153,14 @@ class Registration:
         options = self._options
         host, port = split_address(options.address)
         if not host:
-            host = self._host_towards(self._core.endpoint_urls())
+            host = self._host_towards(endpoint_urls(self._core))
             self._is_address_final = is_for_others(host)
         address = f"{host}:{port}"
         self._instance = check_instance(address, options.id, options.metadata, options.weight)
         try:
             if options.check is not None:
                 self._checks = self._core.start(self._run_checks)
-                self._was_checked.wait(self._core.caller.timeout_seconds)
+                self._was_checked.wait(self._core.resolve_timeout())
             self._presence.open()
             self._warn_if_local()
         except BaseException:
@@ -288,6 +287,7 @@ class _RegisteredKeys(Presence):
 
     def __init__(self, core: RecipeCore, options: RegistrationOptions) -> None:
         super().__init__(core, f"registration of {options.service}", options.ttl, self._current)
+        self._layout, self._service = options.layout, options.service
 
     def _reconcile(self) -> None:
         self.registration._find_address()
@@ -301,10 +301,9 @@ class _RegisteredKeys(Presence):
         return {} if last == self._written else last
 
     def _written_as(self, lease_id: int, *, leaving: bool = False) -> Entries:
-        own = self.registration
-        layout, service = own._options.layout, own._options.service
+        own, layout = self.registration, self._layout
         try:
-            return layout.write(service, own.instance, lease_id, leaving=leaving)
+            return layout.write(self._service, own.instance, lease_id, leaving=leaving)
         except Exception as error:
             text = f"layout {layout!r} cannot encode the instance: {error!r}"
             raise InvalidArgument(text) from error

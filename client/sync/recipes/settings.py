@@ -577,7 +577,7 @@ def new_settings(
     start_on_last_valid: bool = False,
 ) -> LiveSettings[Any]:
     """Implement :meth:`Client.settings`."""
-    namespace = core.caller.full_key(b"").decode(errors="backslashreplace")
+    namespace = core.full_key(b"").decode(errors="backslashreplace")
     path = cache_path(cache_file, is_isolated=uses_test_server(core))
     options = SettingsOptions(
         layers(app, env, inherits),

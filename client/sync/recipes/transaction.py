@@ -8,6 +8,7 @@ from typing import Final, cast
 from ....base import environment
 from ...arguments import INT64_MIN, Duration, Ttl, whole_number
 from ...error_handler.retry_modes import Retry
+from ...error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ...errors import (
     Compacted,
     EtcdError,
@@ -20,6 +21,7 @@ from ...errors import (
 from ...keys import KeyLike, LeaseLike, to_bytes
 from ...operations.lease import grant_until_known, revoke, to_ttl
 from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds, timed_out
+from ...runtime.clock import request_clock
 from ...runtime.waiting import call, can_wait, check_callback, sleep
 from ..kv import KV
 from ..recipe_core import RecipeCore, core_of, kv_of
@@ -32,8 +34,11 @@ SLOW_FUNCTION_SECONDS: Final = 0.01
 class Transaction:
     """The transaction that :meth:`Client.transact` passes to its function."""
 
-    def __init__(self, kv: KV, attempt: StmAttempt, deadline: float) -> None:
+    def __init__(
+        self, kv: KV, attempt: StmAttempt, deadline: float, now: Callable[[], float]
+    ) -> None:
         self._kv = kv
+        self._now = now
         self._attempt = attempt
         self._deadline = deadline
         self._is_compacted = False
@@ -52,8 +57,8 @@ class Transaction:
         """
         name, attempt = to_bytes(key), self._attempt
         if not attempt.is_known(name):
-            caller = core_of(self._kv).caller
-            began, left = caller.now(), caller.left(self._deadline)
+            began = self._now()
+            left = max(self._deadline - began, MIN_ATTEMPT_SECONDS)
             try:
                 found = self._kv.range(name, revision=attempt.read_revision, timeout=left)
             except Compacted:
@@ -62,7 +67,7 @@ class Transaction:
             except TimedOut:
                 self._has_timed_out = True
                 raise
-            self._read_seconds += caller.now() - began
+            self._read_seconds += self._now() - began
             attempt.record(name, found)
         return attempt.value(name)
 
@@ -119,28 +124,28 @@ def _transact[T](
 
     ``prepare`` completes the writes of an attempt that is about to be committed.
     """
-    caller = core_of(kv).caller
-    deadline = caller.deadline(timeout)
-    attempt, turn = StmAttempt(isolation), Turn(kv, deadline, addition)
+    core, now = core_of(kv), request_clock()
+    deadline = now() + core.resolve_timeout(timeout)
+    attempt, turn = StmAttempt(isolation), Turn(kv, core, deadline, now, addition)
     # `call` declares that this thread holds no lock, so a finalizer's reads would deadlock in it
     is_reentrant = not can_wait()
     try:
         while True:
-            began = caller.now()
-            transaction = Transaction(kv, attempt, deadline)
+            began = now()
+            transaction = Transaction(kv, attempt, deadline, now)
             try:
                 turn.begin_run()
                 result: T = function(transaction) if is_reentrant else call(function, transaction)
             except Compacted:
                 if not transaction._is_compacted:  # raised by another call inside the function
                     raise
-                attempt = _back_off(turn, isolation, caller.now() - began)
+                attempt = _back_off(turn, isolation, now() - began)
                 continue
             except TimedOut as error:
                 if transaction._has_timed_out and turn.attempts > 1:
                     raise timed_out(turn.attempts) from error  # conflicts used up the time
                 raise
-            seconds = caller.now() - began
+            seconds = now() - began
             turn.end_run(seconds)
             if not attempt.needs_commit:
                 return result
@@ -156,13 +161,13 @@ def _transact[T](
                 continue
             if prepare is not None:
                 prepare(attempt)
-            sent = caller.now()
+            sent = now()
             response = turn.commit(attempt, retry)
             if response.succeeded:
                 return result
             if is_slow:
                 turn.leave()
-            seconds += caller.now() - sent
+            seconds += now() - sent
             attempt = _back_off(turn, isolation, seconds, attempt.again(response))
     finally:
         turn.end()
@@ -230,7 +235,8 @@ class _UpdateWithTtl:
         self._addition = addition
         self._key = key
         self._ttl_seconds = ttl_seconds
-        self._deadline = core_of(kv).caller.deadline(timeout)
+        self._now = request_clock()
+        self._deadline = self._now() + core_of(kv).resolve_timeout(timeout)
         self._lease_id = 0
         """The lease that this update has granted, or 0."""
         self._is_attaching = False
@@ -255,7 +261,7 @@ class _UpdateWithTtl:
     def _commit[New: KeyLike | None](
         self, function: Callable[[bytes | None], New], retry: Retry
     ) -> New:
-        kv, caller, attempts = self._kv, core_of(self._kv).caller, 1
+        kv, attempts = self._kv, 1
 
         def change(transaction: Transaction) -> New:
             old = transaction.get(self._key)
@@ -271,7 +277,7 @@ class _UpdateWithTtl:
             return new
 
         while True:
-            left = caller.left(self._deadline)
+            left = self._seconds_left()
             try:
                 return _transact(
                     kv, change, "serializable_snapshot", retry, left, self._addition, self._attach
@@ -280,9 +286,12 @@ class _UpdateWithTtl:
                 if not self._is_attaching:  # raised by the application's function
                     raise
             self._lease_id, self._is_attaching = 0, False  # it expired before the commit
-            if caller.now() >= self._deadline:
+            if self._now() >= self._deadline:
                 raise timed_out(attempts)
             attempts += 1
+
+    def _seconds_left(self) -> float:
+        return max(self._deadline - self._now(), MIN_ATTEMPT_SECONDS)
 
     def _attach(self, attempt: StmAttempt) -> None:
         new = attempt.value(self._key)
@@ -292,8 +301,7 @@ class _UpdateWithTtl:
 
     def _lease(self) -> int:
         if not self._lease_id:
-            core = core_of(self._kv)
-            left = core.caller.left(self._deadline)
+            core, left = core_of(self._kv), self._seconds_left()
             self._lease_id = (core.run_operation(grant_until_known, self._ttl_seconds, left)).id
         return self._lease_id
 
@@ -301,7 +309,7 @@ class _UpdateWithTtl:
         if self._lease_id and not self._was_attached:
             core = core_of(self._kv)
             with suppress(EtcdError):  # the lease has no keys and will expire
-                core.execute(revoke, self._lease_id, timeout=core.backlog.timeout_seconds)
+                core.run_operation(revoke, self._lease_id, timeout=core.backlog.timeout_seconds)
 
 
 class SharedCounter:

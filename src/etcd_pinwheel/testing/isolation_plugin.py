@@ -18,6 +18,7 @@ from ..base import isolation
 from ..client.errors import EtcdError
 from ..server_stub.local.errors import LocalMemberError
 from ..server_stub.local.resettable_server import ResettableServer
+lazy from ..client.core.service_base import whole_core
 
 RESYNC_SECONDS: Final = 15.0
 """The time that a recipe gets to follow a reset. It exceeds the longest backoff of a watch loop."""
@@ -68,7 +69,7 @@ class Store:
             for reference in self._isolation.recipes.valuerefs()  # another thread may add one
             if (recipe := reference()) is not None
             and not recipe._watch_loop.is_over
-            and recipe._core.runtime.endpoint_set.destination() == self._server.url
+            and whole_core(recipe._core).runtime.endpoint_set.destination() == self._server.url
             and not ((loop := _loop_of(recipe)) and loop.is_closed())
         ]
 
@@ -141,4 +142,4 @@ def _start() -> Store:
 
 
 def _loop_of(recipe: Any) -> asyncio.AbstractEventLoop | None:
-    return recipe._core.runtime._loop if iscoroutinefunction(recipe._resync) else None
+    return whole_core(recipe._core).runtime._loop if iscoroutinefunction(recipe._resync) else None

@@ -8,6 +8,7 @@ from typing import Any
 
 from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.lock import AsyncLeadership
+from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
 from etcd_pinwheel.client.errors import ConnectionLost, EtcdError
 from etcd_pinwheel.client.recipes.lock_queue import LockQueue
 from etcd_pinwheel.client.streams import lease as flows
@@ -60,7 +61,9 @@ class Candidate:
             self.advance()
         ttl = TTL if own_lease else None
         timeout = None if wait == math.inf else wait
-        self.claim = AsyncLeadership(self.core, queue, b"v", ttl, self.given, timeout)
+        self.claim = AsyncLeadership(
+            AsyncRecipeCore(self.core), queue, b"v", ttl, self.given, timeout
+        )
 
     # Actions
 

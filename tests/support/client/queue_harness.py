@@ -8,6 +8,7 @@ from google.protobuf.message import Message
 
 from etcd_pinwheel import AsyncJob, AsyncJobQueue, ConnectionLost
 from etcd_pinwheel.client.aio.lease import AsyncLease
+from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
 from etcd_pinwheel.client.recipes.job_keys import JobKeys
 from etcd_pinwheel.client.streams.lease import open_until_known
 from etcd_pinwheel.protos.errors import Code
@@ -36,7 +37,7 @@ class QueueHarness:
         self._ids = 0
 
     def queue(self, max_attempts: int | None = None, retry_delay: Any = 0) -> AsyncJobQueue:
-        return AsyncJobQueue(self.core, "q", max_attempts, retry_delay)
+        return AsyncJobQueue(AsyncRecipeCore(self.core), "q", max_attempts, retry_delay)
 
     def put(self, value: str, delay: float | None = None, priority: int = 0) -> str:
         self._ids += 1

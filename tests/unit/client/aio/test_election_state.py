@@ -18,6 +18,7 @@ from etcd_pinwheel import (
     put,
 )
 from etcd_pinwheel.client.aio.election import AsyncLeaderWatch
+from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
 from etcd_pinwheel.client.errors import EtcdError
 from etcd_pinwheel.client.recipes.election_state import ElectionState
 from etcd_pinwheel.client.results import KeyValue
@@ -38,7 +39,7 @@ class Observer:
         self.store = store
         self.loop = fresh_loop()
         self.core = StoreStreams(store, self.loop)
-        self.leaders = AsyncLeaderWatch(self.core, JOB)
+        self.leaders = AsyncLeaderWatch(AsyncRecipeCore(self.core), JOB)
         self.reported: list[State] = []
 
     def do(self, work: Any, *failures: EtcdError) -> Any:

@@ -21,6 +21,7 @@ from etcd_pinwheel import (
 from etcd_pinwheel.client.aio.claim_key import ClaimKey
 from etcd_pinwheel.client.aio.key_deletion import KeyDeletion
 from etcd_pinwheel.client.aio.lock import read_holder
+from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
 from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.error_handler.retry_modes import is_temporary
 from etcd_pinwheel.client.operations.txn import Txn
@@ -124,7 +125,7 @@ def test_the_holder_is_the_oldest_claim() -> None:
     candidate = Candidate(store, 1, own_lease=True)
 
     async def read() -> None:
-        found.append(await read_holder(candidate.core, JOB, None))
+        found.append(await read_holder(AsyncRecipeCore(candidate.core), JOB, None))
 
     for lease in (2, 1):
         candidate.run(read())
@@ -214,7 +215,7 @@ def test_each_value_is_written_once_despite_duplicates(
 ) -> None:
     store = Store()
     candidate, late = Candidate(store, 1, own_lease=False), []
-    key = ClaimKey(candidate.core, QUEUE, candidate.given, is_shared=False)
+    key = ClaimKey(AsyncRecipeCore(candidate.core), QUEUE, candidate.given, is_shared=False)
     candidate.run(key.reserve())
     candidate.run(key.create(b"first"))
     repeatedly(candidate, counts, late)
@@ -246,7 +247,7 @@ def test_a_key_that_cannot_be_watched_is_reported(how: str) -> None:
     candidate, reported = Candidate(store, 1, own_lease=False), []
     candidate.waits = True
     own = join(store, 1).own
-    deletion = KeyDeletion(candidate.core, own, reported.append)
+    deletion = KeyDeletion(AsyncRecipeCore(candidate.core), own, reported.append)
     candidate.loop.call_soon(deletion.start, store.revision)
     candidate.loop.run_for(0)
     if how == "gone":

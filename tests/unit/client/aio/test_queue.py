@@ -18,6 +18,7 @@ from etcd_pinwheel import (
     WaitTimedOut,
 )
 from etcd_pinwheel.client.aio.lock import AsyncLeadership
+from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
 from etcd_pinwheel.protos.errors import Code
 from tests.support.client.candidates import QUEUE, Candidate, on_one_lease, settle
 from tests.support.client.fake_store import Store
@@ -345,7 +346,7 @@ def test_proclaiming_without_the_key_raises_claim_lost() -> None:
 def test_wrong_arguments_raise_invalid_argument(
     ttl: Any, lease: Any, timeout: Any, text: str
 ) -> None:
-    core = StoreStreams(Store(), fresh_loop())
+    core = AsyncRecipeCore(StoreStreams(Store(), fresh_loop()))
     with pytest.raises(InvalidArgument, match=text):
         AsyncLeadership(core, QUEUE, "v", ttl, lease, timeout)
 

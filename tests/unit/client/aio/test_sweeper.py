@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from etcd_pinwheel import ConnectionLost, LossReason, NotSent, PermissionDenied
+from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
 from etcd_pinwheel.client.aio.sweeper import AsyncSweeper
 from etcd_pinwheel.client.runtime.async_waiting import GRACE_SECONDS
 from etcd_pinwheel.protos.errors import Code
@@ -201,7 +202,7 @@ def test_held_claims_are_checked_without_permission_to_list_the_lease(store, mon
 @pytest.mark.parametrize("is_held_again", [True, False])
 def test_a_barrier_that_reuses_a_revision_is_kept(store, is_held_again):
     (one,) = on_one_lease(store, 1)
-    sweeper = AsyncSweeper.of(one.core)
+    sweeper = AsyncSweeper.of(AsyncRecipeCore(one.core))
     store.put(b"gate", b"", lease=1)
     sweeper.note_hold(one.given, b"gate", store.revision)
     sweeper.note_release(b"gate", store.revision)

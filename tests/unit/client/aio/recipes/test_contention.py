@@ -4,6 +4,7 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable
 from random import Random
+from types import SimpleNamespace
 from typing import Any, Final
 
 import pytest
@@ -49,8 +50,9 @@ class Server:
 class KV:
     """A minimal client for transactions. It doubles as its core and its caller."""
 
-    has_interceptors = is_forked = False
-    history_epoch = 0
+    has_interceptors = False
+    backlog = observer = None
+    channel = SimpleNamespace(is_forked=False, history=SimpleNamespace(epoch=0))
     options = CallOptions(timeout=5.0)
 
     def __init__(self, server: Server, way_seconds: float = WAY_SECONDS) -> None:
@@ -65,11 +67,8 @@ class KV:
     def now(self) -> float:
         return asyncio.get_running_loop().time()
 
-    def deadline(self, timeout: float | None) -> float:
-        return self.now() + (5.0 if timeout is None else timeout)
-
-    def left(self, deadline: float) -> float:
-        return deadline - self.now()
+    def resolve_timeout(self, timeout: float | None) -> float:
+        return self.options.timeout if timeout is None else timeout
 
     async def range(self, key: bytes, *, revision: int = 0, **_: Any) -> RangeResult:
         request = RangeRequest(key=key, revision=revision)
