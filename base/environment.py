@@ -10,6 +10,7 @@ import queue
 import select
 import selectors
 import socket
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -253,3 +254,10 @@ def new_random() -> Random:
 def new_lock() -> threading.Lock:
     """Create a lock for an object that stays in the current environment."""
     return current().new_lock()
+
+
+def unix_family() -> socket.AddressFamily:
+    """Return ``AF_UNIX``, or raise ``OSError`` if the system has no Unix sockets."""
+    if sys.platform == "win32":
+        raise OSError("Unix sockets are not available on Windows; use an http or https URL")
+    return socket.AF_UNIX

@@ -1,6 +1,6 @@
 """The differences between operating systems, for the client and the tools that are built on it.
 
-Every client imports this module, so slow imports are inside the functions that need them.
+Every client imports this module, so slow imports are lazy.
 """
 
 import errno
@@ -10,20 +10,18 @@ import os
 import select
 import signal
 import sys
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from pathlib import Path
-    from socket import AddressFamily
-    from subprocess import Popen
+from typing import Final
+lazy from pathlib import Path
+lazy from shlex import shlex
+lazy from shutil import which
+lazy from subprocess import Popen, TimeoutExpired
 
 _WINDOWS: Final = sys.platform == "win32"
 
-is_gil_enabled: Final[Callable[[], bool]] = getattr(sys, "_is_gil_enabled", lambda: True)
+is_gil_enabled: Final[Callable[[], bool]] = sys._is_gil_enabled
 
 # Signals
 
@@ -85,21 +83,10 @@ POLLIN: Final[int] = getattr(select, "POLLIN", 1)
 POLLOUT: Final[int] = getattr(select, "POLLOUT", 4)
 
 
-def unix_family() -> AddressFamily:
-    """Return ``AF_UNIX``. Raises OSError on Windows."""
-    if sys.platform != "win32":
-        from socket import AF_UNIX
-
-        return AF_UNIX
-    raise OSError("Python does not support Unix sockets on Windows")
-
-
 # Files
 
 OPEN_FILES_ARE_LOCKED: Final = _WINDOWS
 """True if renaming or removing a file raises PermissionError while any process has it open."""
-
-_REPLACE_DELAYS: Final = (0.01, 0.05, 0.2, 0.75) if _WINDOWS else ()
 
 
 def lock_file(descriptor: int) -> None:
@@ -110,30 +97,8 @@ def lock_file(descriptor: int) -> None:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
-def replace_file(source: Path, target: Path) -> None:
-    """Rename a file over another. On Windows, give readers and virus scanners 1 s to close them."""
-    for seconds in _REPLACE_DELAYS:
-        with suppress(PermissionError):
-            source.replace(target)
-            return
-        time.sleep(seconds)
-    source.replace(target)
-
-
-def sync_directory(directory: Path) -> None:
-    """Make a directory's entries durable, except on Windows, which cannot open a directory."""
-    if not _WINDOWS:
-        descriptor = os.open(directory, os.O_RDONLY)
-        try:
-            os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
-
-
 def state_directory() -> Path:
     """Return the directory in which applications keep this user's state."""
-    from pathlib import Path
-
     if _WINDOWS:
         return Path(os.environ.get("LOCALAPPDATA") or Path.home())
     return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state")
@@ -163,15 +128,11 @@ def resolve_command(command: Sequence[str]) -> Sequence[str]:
     """
     if not _WINDOWS:
         return command
-    from shutil import which
-
     return [which(command[0]) or command[0], *command[1:]]
 
 
 def wait_for_exit(process: Popen[bytes]) -> int:
     """Wait interruptibly for a process, and return its return code."""
-    from subprocess import TimeoutExpired
-
     while True:
         with suppress(TimeoutExpired):  # elsewhere, a timeout would make Python poll
             return process.wait(MAX_WAIT_SECONDS if _WINDOWS else None)
@@ -272,8 +233,6 @@ def discard_typed_input() -> None:
 
 def split_command_line(line: str) -> list[str]:
     """Split a line like a POSIX shell, but keep the backslashes of Windows paths."""
-    from shlex import shlex
-
     words = shlex(line, posix=True)
     words.whitespace_split, words.commenters = True, ""
     words.escape = "" if _WINDOWS else "\\"

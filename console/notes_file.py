@@ -9,16 +9,16 @@
 
 import json
 import logging
-import os
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal, TypeAlias, get_args
 
+from ..base.files import write_atomically
 from ..base.text.nesting import parse_json
 from ..client.arguments import revision
-from ..client.platforms import replace_file, state_directory
+from ..client.platforms import state_directory
 
 Role: TypeAlias = Literal[
     "leads", "follows", "behind", "learns", "cut-off", "down", "removed", "unseen"
@@ -90,14 +90,10 @@ class NotesFile:
         """Replace the file's content atomically."""
         encoded = list(map(_encode, lines))
         self.length = len(encoded)
-        temporary = self.path.with_suffix(f".{os.getpid()}")
         try:
-            temporary.write_text("".join(encoded), encoding="utf-8")
-            replace_file(temporary, self.path)
+            write_atomically(self.path, "".join(encoded).encode(), mode=0o666)
         except OSError as error:
             self._disable(error)
-            with suppress(OSError):
-                temporary.unlink()
 
     def _disable(self, error: OSError) -> None:
         """Continue without the file. Only future runs will miss the times."""

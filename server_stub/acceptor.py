@@ -19,8 +19,9 @@ from typing import Any, Final
 from urllib.parse import SplitResult
 
 from ..base import environment
+from ..base.environment import unix_family
 from .rate_limited_log import RateLimitedLog
-from .system import soft_limit, unix_family
+from .system import soft_limit
 
 log = logging.getLogger(__name__)
 

@@ -10,6 +10,7 @@ import sys
 from contextlib import suppress
 from typing import Final
 
+from ..base.environment import unix_family
 from ..base.text.escaping import escape_line
 from .apply.requests import UnknownRequest
 from .auth.jwt_tokens import TokenKeyError
@@ -28,7 +29,7 @@ from .storage.data_dir import DataDirError
 from .storage.snapshot import SnapshotFailed
 from .storage.wal import EntryLost, WalCorrupt, WalFailed
 from .storage.wal_reader import WAL_RECOVERY
-from .system import new_event_loop, on_stop_signal, raise_open_file_limit, unix_family
+from .system import new_event_loop, on_stop_signal, raise_open_file_limit
 from .tls import TlsError
 from .version import SERVER_VERSION
 

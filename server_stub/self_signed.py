@@ -2,7 +2,6 @@
 
 import ipaddress
 import logging
-import os
 import socket
 import ssl
 from collections.abc import Iterable
@@ -10,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from .system import move
+from ..base.files import write_atomically
 
 if TYPE_CHECKING:
     from cryptography import x509
@@ -21,7 +20,6 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 _LOCAL_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
-_KEY_MODE: Final = 0o600
 _DIRECTORY_MODE: Final = 0o700
 
 
@@ -42,8 +40,8 @@ def ensure_certificate(
     directory = certificate_file.parent
     for each in (directory.parent.parent, directory.parent, directory):
         each.mkdir(_DIRECTORY_MODE, parents=True, exist_ok=True)
-    _write_private(key_file, key)
-    _write_private(certificate_file, certificate)
+    write_atomically(key_file, key)
+    write_atomically(certificate_file, certificate)
     log.info(
         "generated a self-signed certificate", extra={"path": certificate_file, "years": years}
     )
@@ -147,11 +145,3 @@ def _general_name(host: str) -> x509.GeneralName:
         return x509.IPAddress(ipaddress.ip_address(host))
     except ValueError:
         return x509.DNSName(host)
-
-
-def _write_private(path: Path, content: bytes) -> None:
-    """Atomically write a file that only its owner can read."""
-    temporary = path.with_name(path.name + ".new")
-    with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, _KEY_MODE), "wb") as file:
-        file.write(content)
-    move(temporary, path)

@@ -15,16 +15,13 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO, Final, Literal
+from typing import Any, BinaryIO, Final, Literal
 
-from ..base import environment
-
-if TYPE_CHECKING:
-    import psutil
+lazy import filelock
+lazy import psutil
 
 if sys.platform == "win32":
     import ctypes
@@ -50,7 +47,6 @@ _OPEN_FILES: Final = 10_240  # the highest soft limit that every macOS accepts
 _NETSTAT: Final = Path("/proc/self/net/netstat")
 _SELECT_SOCKETS: Final = 512
 _POLL_SECONDS: Final = 0.05
-_REPLACE_RETRIES: Final = 40
 _STOP_EVENT: Final = "etcd-pinwheel-stop-{pid}"
 """The named event that stands in for SIGTERM on Windows. Unlike Ctrl-Break, it needs no console."""
 _EVENT_MODIFY_STATE: Final = 2
@@ -102,17 +98,6 @@ def skip_hole(descriptor: int, offset: int) -> int:
         os.lseek(descriptor, before, os.SEEK_SET)
 
 
-def move(source: Path, target: Path) -> None:
-    """Rename ``source`` over ``target`` atomically. The caller must have closed both."""
-    if sys.platform == "win32":
-        for _ in range(_REPLACE_RETRIES):
-            with suppress(PermissionError):  # virus scanners briefly open each new file
-                os.replace(source, target)
-                return
-            time.sleep(_POLL_SECONDS)
-    os.replace(source, target)
-
-
 def open_and_delete(path: Path) -> BinaryIO:
     """Open a file for reading, and have it deleted by the time it is closed."""
     descriptor = os.open(path, os.O_RDONLY | O_BINARY | getattr(os, "O_TEMPORARY", 0))
@@ -120,16 +105,6 @@ def open_and_delete(path: Path) -> BinaryIO:
     if sys.platform != "win32":
         path.unlink()
     return file
-
-
-def sync_directory(directory: Path) -> None:
-    """Fsync a directory, which makes its entries durable. Windows relies on the NTFS journal."""
-    if sys.platform != "win32":
-        descriptor = os.open(directory, os.O_RDONLY)
-        try:
-            environment.current().fsync(descriptor)
-        finally:
-            os.close(descriptor)
 
 
 def lock_directory(directory: Path, *, remove_if_empty: bool = False) -> ExitStack:
@@ -147,8 +122,6 @@ def lock_directory(directory: Path, *, remove_if_empty: bool = False) -> ExitSta
 
     with ExitStack() as held:
         if sys.platform == "win32":
-            import filelock
-
             lock = filelock.FileLock(directory / ".lock", timeout=0, thread_local=False)
             held.callback(remove)  # after the lock file is gone
             try:
@@ -237,13 +210,6 @@ def new_event_loop() -> asyncio.AbstractEventLoop:
     return asyncio.new_event_loop()
 
 
-def unix_family() -> socket.AddressFamily:
-    """Return ``AF_UNIX``, or raise ``OSError`` if the system has no Unix sockets."""
-    if sys.platform == "win32":
-        raise OSError("Unix sockets are not available on Windows; use an http or https URL")
-    return socket.AF_UNIX
-
-
 def tune_tcp(connected: socket.socket | None, options: Iterable[tuple[str, int]]) -> None:
     """Set TCP_NODELAY, SO_KEEPALIVE and those TCP ``options`` that the system supports."""
     if connected is None or connected.family not in (socket.AF_INET, socket.AF_INET6):
@@ -319,8 +285,7 @@ def spawn_options(*, own_group: bool) -> Mapping[str, Any]:
         ModuleNotFoundError: Those functions need psutil, which is not installed.
     """
     if sys.platform == "win32":
-        import psutil  # noqa: F401
-
+        _ = psutil.Process  # fail before there is a process that cannot be controlled
         return {"creationflags": subprocess.CREATE_NEW_PROCESS_GROUP}  # Ctrl-Break targets a group
     return {"process_group": 0 if own_group else None}
 
@@ -375,8 +340,6 @@ def resume(process: subprocess.Popen[str]) -> None:
 
 def _tree(pid: int) -> Sequence[psutil.Process]:
     """List a process and its descendants. On Windows, a venv's python.exe is only a launcher."""
-    import psutil
-
     with _unless_gone():
         root = psutil.Process(pid)
         return [root, *root.children(recursive=True)]
@@ -385,8 +348,6 @@ def _tree(pid: int) -> Sequence[psutil.Process]:
 
 def _unless_gone() -> suppress:
     """Ignore a process that has exited. Windows denies access to one that is exiting."""
-    import psutil
-
     return suppress(psutil.NoSuchProcess, psutil.AccessDenied)
 
 

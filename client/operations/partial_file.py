@@ -7,8 +7,9 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final, Self
 
+from ...base.files import move, sync_directory
 from ..errors import InvalidArgument
-from ..platforms import OPEN_FILES_ARE_LOCKED, lock_file, replace_file, sync_directory
+from ..platforms import OPEN_FILES_ARE_LOCKED, lock_file
 
 _CREATE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL
 _OPEN_EXISTING: Final = os.O_WRONLY | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_NONBLOCK", 0)
@@ -61,7 +62,7 @@ class PartialFile:
                 raise FileNotFoundError(errno.ENOENT, "removed by another process", str(self._part))
             if OPEN_FILES_ARE_LOCKED:
                 self._file.close()
-            replace_file(self._part, self._path)
+            move(self._part, self._path)
             self._committed = True
             self._file.close()
         sync_directory(self._path.parent)

@@ -1,14 +1,12 @@
 """Atomic I/O for cache files, which let settings and service discovery start while etcd is down."""
 
 import json
-import os
-import tempfile
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from ...base.files import write_atomically
 from ..endpoints import PathLike
-from ..platforms import replace_file
 
 
 def cache_path(cache_file: PathLike | None, *, is_isolated: bool) -> PathLike | None:
@@ -40,13 +38,4 @@ def write_cache_file(path: Path, text: str) -> None:
             return
     path = path.resolve()  # Replace a symlink's target, not the symlink.
     path.parent.mkdir(parents=True, exist_ok=True)
-    file, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
-    try:
-        with os.fdopen(file, "wb") as opened:
-            opened.write(text.encode())
-            opened.flush()
-            os.fsync(opened.fileno())
-        replace_file(Path(name), path)
-    except BaseException:
-        Path(name).unlink(missing_ok=True)
-        raise
+    write_atomically(path, text.encode())

@@ -4,9 +4,9 @@ import socket
 from contextlib import suppress
 from typing import Final, NoReturn
 
+from ...base.environment import unix_family
 from ..config import Config
 from ..endpoints import Endpoint
-from ..platforms import unix_family
 from .http2.proxy import connect_through
 from .http2.setup import ConnectionSetup, connection_setup
 

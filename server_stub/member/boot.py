@@ -15,6 +15,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from ...base.files import move, sync_directory
 from ...protos import raftpb
 from ...protos.etcdserverpb import Metadata
 from ..apply.applier import Applier
@@ -39,7 +40,6 @@ from ..storage.data_dir import DataDir, DataDirError
 from ..storage.position import CONSISTENT_INDEX_KEY, position_of
 from ..storage.wal import Wal, WalContents, WalEnd, read_whole_wal
 from ..storage.wal_reader import WAL_RECOVERY
-from ..system import move, sync_directory
 from .joining import FirstStart
 
 log = logging.getLogger(__name__)

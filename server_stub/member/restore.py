@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from ...base import environment
+from ...base.files import move, sync_directory
 from ...base.text.escaping import escape_line
 from ...protos import raftpb
 from ..bbolt.reader import BboltDamaged
@@ -50,7 +51,6 @@ from ..storage.segment import segments_of
 from ..storage.snapshot import SnapshotFiles
 from ..storage.snapshot_status import DIGEST_BYTES, PAGE_BYTES
 from ..storage.wal import Wal, WalCorrupt, WalFailed, read_whole_wal
-from ..system import move, sync_directory
 from .joining import JoinRefused, check_bootstrap, resolve
 
 _BLOCK_BYTES: Final = 1 << 20

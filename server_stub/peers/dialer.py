@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 from urllib.parse import urlsplit
 
+from ...base.environment import unix_family
 from ..acceptor import socket_path
-from ..system import unix_family
 from . import legacy_protocol
 from .connection import NoResponse, PeerConnection
 from .limits import PeerLimits

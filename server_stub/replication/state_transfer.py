@@ -26,6 +26,7 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from ...base.files import move, sync_directory
 from ...protos import raftpb
 from ...protos.errors import Code, Refusal, Refused
 from ..bbolt.reader import BboltDamaged
@@ -41,7 +42,6 @@ from ..storage.etcd_format import export, export_state, import_state
 from ..storage.read_only import ReadOnlyBackend
 from ..storage.snapshot import SnapshotFiles
 from ..storage.wal import Wal
-from ..system import move, sync_directory
 from .replica import Replica
 
 log = logging.getLogger(__name__)

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Final
 
 from ...base import environment
+from ...base.files import sync_directory
 from ..storage.directories import FILE_MODE
-from ..system import sync_directory
 
 log = logging.getLogger(__name__)
 

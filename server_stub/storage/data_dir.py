@@ -20,9 +20,10 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final, Self
 
+from ...base.files import sync_directory
 from ...base.text.escaping import shell_word
 from ..bbolt.pages import MAGIC
-from ..system import lock_directory, sync_directory
+from ..system import lock_directory
 from .directories import DIRECTORY_MODE, FILE_MODE
 from .segment import SegmentName, segments_of
 

@@ -14,8 +14,9 @@ from typing import Any, BinaryIO, Final
 import lmdb
 
 from ...base import environment
+from ...base.files import move, sync_directory
 from ..mvcc.backend import Bucket, Rows
-from ..system import MAP_EXTENDS_FILE, allocate, lock_directory, move, sync_directory
+from ..system import MAP_EXTENDS_FILE, allocate, lock_directory
 from .directories import DIRECTORY_MODE, FILE_MODE
 from .lmdb_pages import PageDamaged, check_pages, length_of_pages
 from .write_buffer import Row, WriteBatch, first_of

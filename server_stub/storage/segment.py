@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Final, NamedTuple, Self
 
 from ...base import environment
-from ..system import O_BINARY, allocate, move, pwrite, sync_directory
+from ...base.files import move, sync_directory
+from ..system import O_BINARY, allocate, pwrite
 from .directories import FILE_MODE
 
 SEGMENT_BYTES: Final = 64_000_000

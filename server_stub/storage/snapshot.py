@@ -5,15 +5,12 @@ the store's file. The format is ``snappb.snapshot``, a serialized ``raftpb.Snaps
 CRC-32C. The server never reads these files and writes them only for etcd's tools.
 """
 
-import os
 import re
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from ...base import environment
+from ...base.files import sync_directory, write_atomically
 from ...protos import raftpb, snappb
-from ..system import move, sync_directory
 from .directories import DIRECTORY_MODE, FILE_MODE
 from .record import extend_crc
 
@@ -38,15 +35,11 @@ class SnapshotFiles:
         path = self.directory / f"{metadata.term:016x}-{metadata.index:016x}.snap"
         data = snapshot.SerializeToString()
         framed = snappb.snapshot(crc=extend_crc(0, data), data=data).SerializeToString()
-        temporary = path.with_suffix(".snap.tmp")
         try:
             self.directory.mkdir(parents=True, exist_ok=True, mode=DIRECTORY_MODE)
-            _write_durably(temporary, framed)
-            move(temporary, path)
+            write_atomically(path, framed, mode=FILE_MODE)
             sync_directory(self.directory)
         except OSError as error:
-            with suppress(OSError):
-                temporary.unlink(missing_ok=True)
             raise SnapshotFailed(f"cannot write the snapshot {path}: {error.strerror}") from error
         return path
 
@@ -68,11 +61,3 @@ class SnapshotFiles:
         if not self.directory.is_dir():
             return []
         return sorted(path for path in self.directory.iterdir() if _NAME.fullmatch(path.name))
-
-
-def _write_durably(path: Path, data: bytes) -> None:
-    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, FILE_MODE)
-    with os.fdopen(descriptor, "wb") as file:
-        file.write(data)
-        file.flush()
-        environment.current().fsync(file.fileno())

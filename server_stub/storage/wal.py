@@ -12,10 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, Self
 
+from ...base.files import sync_directory
 from ...protos import raftpb, walpb
 from ..latencies import DISK_BOUNDS_SECONDS, Latencies
 from ..raft.large_data import LARGE_BYTES
-from ..system import sync_directory
 from .data_dir import TEMPORARY_SEGMENTS
 from .directories import DIRECTORY_MODE
 from .large_entries import EntryLost, LargeEntries

@@ -7,6 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from etcd_pinwheel.base import files
 from etcd_pinwheel.client import platforms
 from etcd_pinwheel.client.operations.partial_file import PartialFile
 from etcd_pinwheel.client.recipes.cache_file import write_cache_file
@@ -39,7 +40,7 @@ def test_a_cache_file_is_replaced_despite_a_reader(tmp_path, monkeypatch):
     path = tmp_path / "cache.json"
     write_cache_file(path, "old")
     with path.open() as reader:
-        monkeypatch.setattr(platforms, "time", Mock(sleep=lambda _: reader.close()))
+        monkeypatch.setattr(files, "time", Mock(sleep=lambda _: reader.close()))
         write_cache_file(path, "new\n")
     assert path.read_bytes() == b"new\n"
 

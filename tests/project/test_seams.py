@@ -29,7 +29,6 @@ NEVER_SIMULATED = (
     "server_stub/system.py",
 )
 EXCEPTIONS = {
-    ("client/platforms.py", "time.sleep"),  # waits for a real file
     ("client/runtime/events.py", "threading.Lock()"),  # no holder waits or is preempted
     ("client/runtime/log_queue.py", "threading.Lock()"),  # never waited for
     ("client/runtime/waiting.py", "time.sleep"),  # at interpreter shutdown

@@ -5,8 +5,8 @@ import socket
 from functools import partial
 
 from ....base import environment
+from ....base.environment import unix_family
 from ...channel.failure_reason import cause, lookup_failed
-from ...platforms import unix_family
 from ...runtime.addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,

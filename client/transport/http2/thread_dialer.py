@@ -10,8 +10,8 @@ from collections.abc import Callable
 from typing import Any, Final, cast
 
 from ....base import environment
+from ....base.environment import unix_family
 from ...channel.failure_reason import SERVER_CLOSED, ConnectCause, ConnectFailed, lookup_failed
-from ...platforms import unix_family
 from ...runtime.addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from etcd_pinwheel.protos import raftpb, snappb
-from etcd_pinwheel.server_stub.storage import snapshot as snapshot_module
 from etcd_pinwheel.server_stub.storage.record import extend_crc
 from etcd_pinwheel.server_stub.storage.snapshot import SnapshotFailed, SnapshotFiles
 
@@ -43,7 +42,7 @@ def test_release_keeps_the_newest(tmp_path: Path) -> None:
     files = SnapshotFiles(tmp_path)
     paths = [files.save(snapshot(index)) for index in range(1, 8)]
     (tmp_path / "db").write_bytes(b"the store")
-    (tmp_path / "0000000000000002-0000000000000009.snap.tmp").write_bytes(b"half")
+    (tmp_path / ".1a2b3c4d.0000000000000002-0000000000000009.snap.tmp").write_bytes(b"half")
     assert len(files.release(keep=5)) == 3
     assert sorted(tmp_path.iterdir()) == sorted([*paths[2:], tmp_path / "db"])
     assert files.release(keep=0) == []
@@ -52,13 +51,12 @@ def test_release_keeps_the_newest(tmp_path: Path) -> None:
 def test_a_full_disk_leaves_nothing_half_written(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def full(path: Path, data: bytes) -> None:
-        path.write_bytes(data[:3])
-        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(path))
+    def full(descriptor: int) -> None:
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     files = SnapshotFiles(tmp_path)
     path = files.save(snapshot(1))
-    monkeypatch.setattr(snapshot_module, "_write_durably", full)
+    monkeypatch.setattr(os, "fsync", full)
     with pytest.raises(SnapshotFailed, match=rf"{tmp_path}.*\.snap: No space left"):
         files.save(snapshot(2))
     assert list(tmp_path.iterdir()) == [path]

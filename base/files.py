@@ -1,0 +1,63 @@
+"""Atomic and durable file operations on Linux, macOS and Windows."""
+
+import os
+import sys
+import time
+from contextlib import suppress
+from functools import partial
+from typing import Final
+lazy from pathlib import Path
+
+from . import environment
+
+_MOVE_RETRIES: Final = 40 if sys.platform == "win32" else 0
+_MOVE_DELAY_SECONDS: Final = 0.05
+
+
+def write_atomically(path: Path, data: bytes, *, mode: int = 0o600) -> None:
+    """Create or replace a file. Raises OSError, and leaves the old file unchanged.
+
+    Readers see either the old or the new data, even after a crash or with concurrent writers. A
+    crash can leave a file named ``.*.<name>.tmp``, and can undo the replacement until
+    :func:`sync_directory` is called.
+
+    Args:
+        path: The file. A symlink is replaced, not followed.
+        data: The new contents.
+        mode: The permissions, before the umask is applied.
+    """
+    temporary = path.with_name(f".{os.urandom(4).hex()}.{path.name}.tmp")
+    file = open(temporary, "xb", opener=partial(os.open, mode=mode))  # noqa: SIM115
+    try:
+        with file:
+            file.write(data)
+            file.flush()
+            environment.current().fsync(file.fileno())
+        move(temporary, path)
+    except BaseException:
+        with suppress(OSError):
+            temporary.unlink()
+        raise
+
+
+def move(source: Path, target: Path) -> None:
+    """Rename ``source`` over ``target`` atomically.
+
+    Windows cannot rename an open file, so readers and virus scanners get 2 s to close both.
+    """
+    for _ in range(_MOVE_RETRIES):
+        with suppress(PermissionError):
+            os.replace(source, target)
+            return
+        time.sleep(_MOVE_DELAY_SECONDS)
+    os.replace(source, target)
+
+
+def sync_directory(directory: Path) -> None:
+    """Fsync a directory, which makes its entries durable. Windows relies on the NTFS journal."""
+    if sys.platform != "win32":
+        descriptor = os.open(directory, os.O_RDONLY)
+        try:
+            environment.current().fsync(descriptor)
+        finally:
+            os.close(descriptor)
