@@ -1,29 +1,8 @@
-"""Durations and sizes in etcdctl's notation."""
+"""Sizes in etcdctl's notation."""
 
 from typing import Final
 
 _SIZE_UNITS: Final = ("B", "kB", "MB", "GB", "TB", "PB", "EB")
-
-
-def duration(seconds: float) -> str:
-    """Format a duration as Go does, such as ``12.345678ms`` or ``1m2.5s``."""
-    nanoseconds = round(seconds * 1e9)
-    if nanoseconds < 1_000:
-        return f"{nanoseconds}ns" if nanoseconds else "0s"
-    if nanoseconds < 1_000_000:
-        return f"{_decimal(nanoseconds, 3)}µs"
-    if nanoseconds < 1_000_000_000:
-        return f"{_decimal(nanoseconds, 6)}ms"
-    minutes, rest = divmod(nanoseconds, 60_000_000_000)
-    hours, minutes = divmod(minutes, 60)
-    longer = f"{hours}h{minutes}m" if hours else f"{minutes}m" if minutes else ""
-    return f"{longer}{_decimal(rest, 9)}s"
-
-
-def _decimal(number: int, places: int) -> str:
-    """Format ``number / 10**places`` without trailing zeros."""
-    whole, part = divmod(number, 10**places)
-    return f"{whole}.{part:0{places}}".rstrip("0").rstrip(".")
 
 
 def size(size_bytes: int) -> str:

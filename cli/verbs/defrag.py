@@ -6,11 +6,12 @@ from pathlib import Path
 
 import click
 
+from ...base.text.go_syntax import duration_text
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..exits import ERROR
 from ..flags import FILE, Verb
-from ..output.amounts import duration, size
+from ..output.amounts import size
 from ..session import Session, with_session
 from .each_member import Members
 
@@ -47,7 +48,7 @@ def defrag(session: Session, words: tuple[str, ...], cluster: bool, data_dir: st
     members = Members(session, cluster=cluster)
     timeout = session.flags.get("command_timeout") or DEFAULT_TIMEOUT_SECONDS
     for endpoint, took_seconds in defragment_members(members, timeout):
-        took = f". took {duration(took_seconds)}" if session.out.since("3.6") else ""
+        took = f". took {duration_text(took_seconds)}" if session.out.since("3.6") else ""
         session.out.text(f"Finished defragmenting etcd member[{endpoint}]{took}")
     return ERROR if members.last_error else 0
 

@@ -7,13 +7,14 @@ from typing import Any
 
 import click
 
+from ...base.text.go_syntax import duration_text
 from ...client.errors import EtcdError, PermissionDenied
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..exits import ERROR, Failure, failure_reason
 from ..flags import INT64, Verb, Verbs
 from ..output import fields, go_json, stderr
-from ..output.amounts import duration, size
+from ..output.amounts import size
 from ..output.listing import show
 from ..session import Session, with_session
 from .each_member import Members
@@ -131,7 +132,7 @@ class Health:
         result = {
             "endpoint": self.endpoint,
             "health": not self.error,
-            "took": duration(self.took_seconds),
+            "took": duration_text(self.took_seconds),
         }
         return {**result, "error": self.error} if self.error else result
 
@@ -139,7 +140,7 @@ class Health:
         """Yield the fields for ``-w fields``."""
         yield "Endpoint", self.endpoint
         yield "Health", not self.error
-        yield "Took", fields.Bare(duration(self.took_seconds))
+        yield "Took", fields.Bare(duration_text(self.took_seconds))
         yield "Error", fields.Bare(self.error)
         yield fields.BLANK
 
@@ -163,7 +164,7 @@ def health(session: Session, words: tuple[str, ...], cluster: bool) -> None:
                 text = f"{each.endpoint} is unhealthy: failed to commit proposal: {each.error}"
                 stderr.notice(text)
             else:
-                took = duration(each.took_seconds)
+                took = duration_text(each.took_seconds)
                 session.out.text(
                     f"{each.endpoint} is healthy: successfully committed proposal: took = {took}"
                 )
@@ -172,7 +173,7 @@ def health(session: Session, words: tuple[str, ...], cluster: bool) -> None:
         session.out,
         ("endpoint", "health", "took", "error"),
         [
-            (each.endpoint, not each.error, duration(each.took_seconds), each.error)
+            (each.endpoint, not each.error, duration_text(each.took_seconds), each.error)
             for each in results
         ],
         json=[each.as_json() for each in results],

@@ -2,7 +2,8 @@
 
 import pytest
 
-from etcd_pinwheel.cli.output.amounts import duration, size
+from etcd_pinwheel.base.text.go_syntax import duration_text
+from etcd_pinwheel.cli.output.amounts import size
 
 
 @pytest.mark.parametrize(
@@ -20,7 +21,7 @@ from etcd_pinwheel.cli.output.amounts import duration, size
     ],
 )
 def test_durations(seconds, text):
-    assert duration(seconds) == text
+    assert duration_text(seconds) == text
 
 
 @pytest.mark.parametrize(
