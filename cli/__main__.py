@@ -69,13 +69,15 @@ def _run() -> int:
     try:
         from .program import name_of, run
         from .signals import signal_wakeups
+
+        with signal_wakeups():
+            return run(sys.argv[1:], name_of(sys.argv[0]))
     except ModuleNotFoundError as missing:
-        if missing.name != "click":
+        if missing.name not in ("click", "wcwidth"):
             raise
-        print(f"pinwheel requires click: {install(_extras_for(sys.argv[1:]))}", file=sys.stderr)
+        command = install(_extras_for(sys.argv[1:]))
+        print(f"pinwheel requires {missing.name}: {command}", file=sys.stderr)
         return 1
-    with signal_wakeups():
-        return run(sys.argv[1:], name_of(sys.argv[0]))
 
 
 if __name__ == "__main__":

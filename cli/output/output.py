@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
 from typing import IO, Any, Final
+lazy from shutil import get_terminal_size  # slow, because it imports compressors
 
 from google.protobuf.message import Message
 
@@ -17,7 +18,7 @@ from ..exits import BAD_FEATURE, Failure, ReaderGone
 from . import fields, go_json, simple
 from .quoting import for_terminal, hexadecimal
 from .releases import FIELDS_SINCE_3_6, LATEST, RELEASES
-from .tables import BOX, PLAIN, render, transposed, width
+from .tables import BOX, PLAIN, render, transposed
 
 FORMATS: Final = ("simple", "table", "json", "fields", "protobuf")
 
@@ -161,10 +162,8 @@ class Output:
         is_latest = self.since("3.7")
         lines = list(render(header, rows, right=True, frame=BOX if is_latest else PLAIN))
         if rows and is_latest and self._decorate and self._is_terminal:
-            from shutil import get_terminal_size  # slow, because it imports compressors
-
             columns = get_terminal_size((0, 0)).columns  # 0 for a terminal without a window
-            if 0 < columns < width(lines[0]):
+            if 0 < columns < len(lines[0]):
                 lines = list(transposed(header, rows, columns))
         for line in lines:
             self.line(line)

@@ -1,10 +1,10 @@
 """Text tables in etcdctl's style."""
 
-import unicodedata
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import repeat
 from textwrap import wrap
 from typing import Final, NamedTuple
+
+lazy from wcwidth import ljust, rjust, width
 
 from .quoting import one_line
 
@@ -53,11 +53,13 @@ def render(
     columns = list(zip(titles, *cells, strict=True))
     widths = [max(map(width, column)) for column in columns]
     yield frame.line(widths, frame.top)
-    yield frame.row(_centered(title, width) for title, width in zip(titles, widths, strict=True))
+    yield frame.row(map(_centered, titles, widths, strict=True))
     yield frame.line(widths, frame.middle if rows else frame.bottom)
     for row, original in zip(cells, rows, strict=True):
-        is_right = (right or isinstance(cell, int | float) for cell in original)
-        yield frame.row(map(_aligned, row, is_right, widths, strict=False))
+        yield frame.row(
+            (rjust if right or isinstance(value, int | float) else ljust)(cell, cell_width)
+            for cell, value, cell_width in zip(row, original, widths, strict=True)
+        )
     if rows:
         yield frame.line(widths, frame.bottom)
 
@@ -84,24 +86,11 @@ def transposed(
             if index == 1:
                 yield BOX.line(widths, BOX.middle)
             for line in title:
-                yield BOX.row(map(_aligned, (line, *cells), repeat(False), widths))
+                yield BOX.row(map(ljust, (line, *cells), widths, strict=True))
                 cells = [""] * len(cells)
         yield BOX.line(widths, BOX.bottom)
 
 
-def width(text: str) -> int:
-    """Return the width of a text in terminal columns. Wide East Asian characters count as two."""
-    return sum(
-        0 if unicodedata.combining(each) else 2 if unicodedata.east_asian_width(each) in "WF" else 1
-        for each in text
-    )
-
-
 def _centered(text: str, columns: int) -> str:
-    padding = columns - width(text)
-    return " " * (padding // 2) + text + " " * (padding - padding // 2)
-
-
-def _aligned(text: str, is_right: bool, columns: int) -> str:
-    padding = " " * (columns - width(text))
-    return padding + text if is_right else text + padding
+    """Center text with any odd space on the right, as etcdctl does and ``center`` does not."""
+    return ljust(rjust(text, (columns + width(text)) // 2), columns)

@@ -6,10 +6,11 @@ from datetime import datetime
 from shutil import get_terminal_size
 from typing import Final
 
+lazy from wcwidth import clip, width
+
 from ..exits import BAD_FEATURE, Failure
 from ..output.output import Output
 from ..output.quoting import one_line
-from ..output.tables import width
 
 COLUMNS: Final = 79
 """The width at which text is wrapped."""
@@ -57,10 +58,7 @@ def truncate(text: str, columns: int) -> str:
     """Truncate text to a display width of ``columns``, ending it with an ellipsis."""
     if width(text) <= columns:
         return text
-    text = text[:columns]  # the loop alone would be slow for a long text
-    while width(text) >= columns:
-        text = text[:-1]
-    return f"{text}…"
+    return clip(text, 0, columns - 1, fillchar="") + "…"
 
 
 def clock() -> str:

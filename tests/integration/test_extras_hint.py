@@ -7,6 +7,14 @@ import pytest
 
 from etcd_pinwheel.base.extras import install
 
+UNREACHABLE_TABLE = [
+    "--endpoints=unix://none",
+    "--command-timeout=0.1s",
+    "-wtable",
+    "endpoint",
+    "health",
+]
+
 
 @pytest.mark.parametrize(
     ("missing", "program", "extra"),
@@ -17,6 +25,7 @@ from etcd_pinwheel.base.extras import install
         ("click", "sys.argv[1:] = ['console', '--demo']; sys.exit(main())", "console,server"),
         ("starlette", "sys.argv[1:] = ['console', '--demo']; sys.exit(main())", "console,server"),
         ("matplotlib", "sys.argv[1:] = ['bench', 'failover']; sys.exit(main())", "bench"),
+        ("wcwidth", f"sys.argv[1:] = {UNREACHABLE_TABLE}; sys.exit(main())", "cli"),
         ("starlette", "import etcd_pinwheel.console", "console"),
     ],
 )
