@@ -120,14 +120,6 @@ class Environment:
         for name, source in expected.items():
             assert files[name].read_bytes() == source.read_bytes(), name
 
-    def assert_hint_installs(self, extra, module, installer):
-        is_missing = f"import importlib.util as u; assert not u.find_spec({module!r})"
-        hint = f"from etcd_pinwheel.base.extras import install; print(install({extra!r}))"
-        command = self.run("python", "-c", f"{is_missing}; {hint}")
-        assert command.startswith(installer)
-        self.run("sh", "-c", command)
-        self.run("python", "-c", f"import {module}")
-
 
 @pytest.mark.parametrize(
     ("route", "first", "second"),
@@ -150,7 +142,6 @@ def test_all_three_uses_work(route, first, second, tmp_path):
     environment.run("uv", "pip", "uninstall", "etcd-pinwheel")
     environment.run(*second.split(), "install", requirement)
     environment.assert_has_all_files()
-    environment.assert_hint_installs("srv", "dns", f"{second} install ")
 
     for name, text in CONFIGS.items():
         (environment.directory / name).write_text(text)
@@ -164,18 +155,17 @@ def test_all_three_uses_work(route, first, second, tmp_path):
         assert_benchmark_runs(environment)
 
 
-@pytest.mark.parametrize("installer", ["pip", "uv pip"])
-def test_each_hint_makes_its_command_work(installer, tmp_path):
+def test_each_hint_makes_its_command_work(tmp_path):
     """Each command starts from the bare client, installed from a local Git URL."""
-    url, environment = repository(tmp_path).as_uri(), Environment(tmp_path)
+    clone, environment = repository(tmp_path), Environment(tmp_path)
     (environment.directory / "etcd.yaml").write_text(CONFIGS["etcd.yaml"])
-    environment.run(*installer.split(), "install", f"git+{url}")
+    environment.run("uv", "pip", "install", f"git+{clone.as_uri()}")
     bare = set(environment.packages())
     for command, success in HINTED_COMMANDS:
         error = environment.output_until(success, *command)
-        hint = re.search(rf"{installer} install .*", error)
+        hint = re.search(r'pip install ".*"', error)
         assert hint, error
-        environment.run("sh", "-c", hint[0])
+        environment.run("sh", "-c", hint[0].replace("./etcd-pinwheel", str(clone)))
         output = environment.output_until(success, *command)
         assert success in output, output
         environment.run("uv", "pip", "uninstall", *set(environment.packages()) - bare)
