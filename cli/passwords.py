@@ -100,7 +100,7 @@ def read(*, login_follows: bool = False) -> str:
             f"the password on standard input contains {invisible};"
             " remove it, or omit --interactive=false to enter the password exactly"
         )
-    following = input_lines().lookahead().split("\n")[1 if login_follows else 0 :]
+    following = input_lines().lookahead()[1 if login_follows else 0 :]
     other_lines = {each.strip() for each in following} - {"", password}
     if other_lines and " " in password:  # probably a comment or a title above the password
         raise BadArguments(

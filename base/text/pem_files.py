@@ -13,8 +13,9 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
 from typing import Final, Self
+lazy import tempfile
 
-from .text_files import detect_encoding, read_limited
+from .text_files import decode_text, read_limited
 
 _BLOCK: Final = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----(.+?)-----END \1-----", re.DOTALL)
 _END: Final = re.compile(rb"-----END [^-]+-----")
@@ -62,8 +63,7 @@ class Pem:
     @classmethod
     def parse(cls, setting: str, source: str, data: bytes) -> Self:
         """Find the blocks in the data. Other text and lines that start with ``#`` are ignored."""
-        encoding, mark_length = detect_encoding(data)
-        lines = data[mark_length:].decode(encoding, "replace").splitlines()
+        lines = decode_text(data, errors="replace").splitlines()
         text = " ".join(
             word for line in lines if not line.lstrip().startswith("#") for word in line.split()
         ).encode()
@@ -196,8 +196,6 @@ def key_file(secret: bytes) -> Iterator[str]:
             file.write(secret)
             yield f"/proc/self/fd/{file.fileno()}"
     else:
-        import tempfile  # slow to import, and rarely needed
-
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder, "key")
             path.write_bytes(secret)

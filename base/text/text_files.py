@@ -3,19 +3,13 @@
 Notepad writes a byte-order mark (BOM), and Windows PowerShell redirects output as UTF-16.
 """
 
-import codecs
 import errno
 import io
+import json
 import os
+from contextlib import suppress
 from typing import Final
 
-_BYTE_ORDER_MARKS: Final = (
-    (codecs.BOM_UTF8, "UTF-8"),
-    (codecs.BOM_UTF32_LE, "UTF-32LE"),  # starts with the UTF-16LE mark, so it must come first
-    (codecs.BOM_UTF32_BE, "UTF-32BE"),
-    (codecs.BOM_UTF16_LE, "UTF-16LE"),
-    (codecs.BOM_UTF16_BE, "UTF-16BE"),
-)
 _PASTE_ARTIFACTS: Final = (
     (("```",), "remove the lines with ```"),
     (("\N{NO-BREAK SPACE}",), "the file has non-breaking spaces; replace them with spaces"),
@@ -24,7 +18,7 @@ _PASTE_ARTIFACTS: Final = (
 
 
 class UndecodableText(ValueError):
-    """Bytes that are invalid in their encoding. The message names the line, never its contents."""
+    """Bytes that are invalid in their encoding. The error never holds the bytes."""
 
 
 def read_limited(path: str | os.PathLike[str], max_bytes: int) -> bytes:
@@ -40,41 +34,27 @@ def read_limited(path: str | os.PathLike[str], max_bytes: int) -> bytes:
     raise OSError(errno.EFBIG, f"the file exceeds the limit of {max_bytes:,} bytes")
 
 
-def decode_text(data: bytes, encoding: str | None = None) -> str:
+def decode_text(data: bytes, encoding: str | None = None, *, errors: str = "strict") -> str:
     """Decode a text file, and remove its byte-order mark. Line endings are left unchanged.
 
     Args:
         data: The contents of the file.
-        encoding: The encoding of a file without a byte-order mark. The default is UTF-8, or UTF-16
-            if the first bytes look like it.
+        encoding: The encoding. By default, the first bytes select UTF-8, UTF-16 or UTF-32.
+        errors: The error handler, as in ``bytes.decode``.
 
     Raises:
-        UndecodableText: The data is invalid in its encoding, as in "line 3 is not UTF-8".
+        UndecodableText: The data is invalid in its encoding.
         LookupError: The encoding is unknown.
     """
-    if encoding is not None:
-        _check_encoding(encoding)
-    detected, mark_length = detect_encoding(data)
-    if mark_length or encoding is None:
-        data, encoding = data[mark_length:], detected
-    try:
-        return data.decode(encoding)
-    except UnicodeDecodeError as error:
-        line = data[: error.start].decode(encoding, "replace").count("\n") + 1
-    # Raised outside the handler, because the original error holds the data, which may be a secret
-    raise UndecodableText(f"line {line} is not {encoding}")
+    with suppress(UnicodeError):  # it holds the data, which may be a password
+        text = data.decode(encoding or encoding_of(data), errors)
+        return text.removeprefix("\N{BYTE ORDER MARK}")
+    raise UndecodableText(f"the file is not {encoding or 'UTF-8'}")
 
 
-def detect_encoding(start: bytes) -> tuple[str, int]:
-    """Return the encoding of text that starts with these bytes, and the length of its BOM."""
-    for mark, encoding in _BYTE_ORDER_MARKS:
-        if start.startswith(mark):
-            return encoding, len(mark)
-    if b"\0" not in start[:4]:
-        return "UTF-8", 0
-    # In UTF-16, the high byte of an ASCII character is zero
-    is_big_endian = start[0:256:2].count(0) > start[1:256:2].count(0)
-    return "UTF-16BE" if is_big_endian else "UTF-16LE", 0
+def encoding_of(start: bytes) -> str:
+    """Return the codec for text that starts with these bytes: UTF-8, UTF-16 or UTF-32."""
+    return json.detect_encoding(start)
 
 
 def paste_hint(text: str) -> str:
@@ -83,11 +63,3 @@ def paste_hint(text: str) -> str:
         if any(each in text for each in artifacts):
             return f" ({hint})"
     return ""
-
-
-def _check_encoding(encoding: str) -> None:
-    """Raise LookupError for an unknown name, and for codecs such as ``hex`` and ``idna``."""
-    try:
-        b"\xff".decode(encoding, "replace")
-    except ValueError:
-        raise LookupError(f"unknown encoding: {encoding}") from None

@@ -12,6 +12,7 @@ from ..exits import BadArguments
 from ..flags import Verb
 from ..output import stderr
 from ..session import Session, with_session
+from ..standard_input import input_lines
 from .arguments import lease_id
 
 
@@ -75,7 +76,7 @@ def put_request(
 def _read_value() -> str:
     if sys.stdin.isatty():
         stderr.notice(f"Enter the value, then press {END_OF_INPUT_KEYS}:")
-    value = sys.stdin.buffer.read()
+    value = input_lines().read_rest()
     if not value:  # a script with missing input must not erase the value
         raise BadArguments("no value: standard input is empty; pass '' for an empty value")
     return text_of(value)

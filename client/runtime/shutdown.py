@@ -15,7 +15,8 @@ _names: Final = [
     "base64",  # for JWTs
     "json",
     "encodings.idna",  # for host names
-    "encodings.utf_16_le",  # for password files from PowerShell
+    "encodings.utf_8_sig",  # for password files from Windows
+    "encodings.utf_16_le",
 ]
 _saved: Final[dict[str, Any]] = {}
 

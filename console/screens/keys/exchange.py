@@ -25,6 +25,7 @@ from typing import Any, Final, TypeAlias
 from starlette.responses import Response, StreamingResponse
 
 from ....base.text.nesting import parse_json
+from ....base.text.text_files import UndecodableText, decode_text
 from ....client.arguments import INT64_MAX, INT64_MIN, whole_number
 from ....client.operations.lease import MAX_TTL_SECONDS
 from ....client.results import KeyValue
@@ -167,10 +168,10 @@ def parse_file(file: str) -> ExportFile:
 def _sections(file: str) -> tuple[Sequence[Any], Sequence[Any], int]:
     """Return a file's permanent entries, its leased entries and the number of omitted keys."""
     try:
-        found = parse_json(b64decode(file))
+        found = parse_json(decode_text(b64decode(file)))
         permanent, leased = found["keys"], found.get("leased", [])
         omitted = whole_number("leased_omitted", found.get("leased_omitted", 0), 0, INT64_MAX)
-    except UnicodeDecodeError:
+    except UndecodableText:
         raise ActionRejected(say("keys.file-encoding")) from None
     except json.JSONDecodeError as error:
         raise ActionRejected(say("keys.file-json", error.lineno, error.colno)) from None

@@ -76,22 +76,22 @@ def test_a_lock_key_that_does_not_fit(verb, pinwheel, etcd_member, small_limit):
         assert etcd.count("n", prefix=True) == 0  # released, and not recorded as done
 
 
-class Script(io.BytesIO):
+class Script(io.BufferedReader):
     """Input that ends only after the watches that it started have ended."""
 
-    def readline(self, size=-1):
-        if not (line := super().readline(size)):
+    def read1(self, size=-1):
+        if not (data := super().read1(size)):
             for thread in threading.enumerate():
                 if thread.name == "watch":
                     thread.join(60)
-        return line
+        return data
 
 
 def test_interactive_watches_report_their_commands(pinwheel, small_limit, monkeypatch, tmp_path):
     pinwheel("put", "a", "x" * 100)
     pinwheel("put", "a", "small")
     lines = f"watch a --rev=1 -- '{tmp_path}/missing'\nwatch a --rev=3 -- \"a\\x00\"\n"
-    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(Script(lines.encode())))
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(Script(io.BytesIO(lines.encode()))))
     ended = pinwheel("watch", "-i")
     assert "Skipped the event at revision 2" in ended.err
     assert "missing: No such file or directory\n" in ended.err

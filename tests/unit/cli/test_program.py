@@ -123,7 +123,7 @@ def test_no_colors_under_the_name_etcdctl(name, pinwheel, monkeypatch):
 def test_empty_input_is_not_a_value(pinwheel, monkeypatch):
     """A job without an input must not empty the key."""
     pinwheel("put", "a", "1")
-    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO()))
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BufferedReader(io.BytesIO())))
     assert pinwheel("put", "a").code == 128
     assert pinwheel("put", "a", "1", "-w", "table").code == 4
     read = pinwheel("get", "a", "-w", "json").json

@@ -32,8 +32,14 @@ def test_blank_first_line(encoding):
 
 
 def test_binary_data_after_a_short_line_is_left_alone():
-    stream = io.BufferedReader(io.BytesIO(b"a\n\0\0\xff"))
-    assert (LineReader(stream).readline(), stream.read()) == ("a\n", b"\0\0\xff")
+    lines = reader(b"a\n\0\0\xff\r\n")
+    assert (lines.readline(), lines.read_rest()) == ("a\n", b"\0\0\xff\r\n")
+
+
+def test_a_decoding_error_holds_no_input():
+    with pytest.raises(Failure, match="not UTF-8") as caught:
+        reader("s3cret".encode("utf-16")[:-1]).readline()
+    assert caught.value.__context__ is None
 
 
 def test_concatenated_files_each_have_a_byte_order_mark():
@@ -51,7 +57,7 @@ def test_transaction_scripts(pinwheel, piped, etcd_member):
         assert client.get("raw").value == b"\xff\xfe"
         piped("\nput cut off\n\n\n".encode("utf-16")[:-1])
         ended = pinwheel("txn")
-        assert (ended.code, "line 4 of standard input is not UTF-16LE" in ended.err) == (3, True)
+        assert (ended.code, "standard input is not UTF-8" in ended.err) == (3, True)
         assert client.get("cut") is None
 
 

@@ -14,7 +14,7 @@ def piped(monkeypatch):
     """Give the program an input; it has none until then."""
 
     def pipe(data=b""):
-        monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(data)))
+        monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BufferedReader(io.BytesIO(data))))
 
     pipe()
     return pipe

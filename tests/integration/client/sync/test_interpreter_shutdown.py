@@ -183,8 +183,9 @@ def test_a_lease_that_the_client_holds_can_be_revoked(settings):
     assert at_shutdown(settings, {"revoke": "etcd.leases.revoke(7)", **LEAVE}, before) == {}
 
 
-def test_a_password_file_is_read(settings, tmp_path):
-    (path := tmp_path / "password").write_text(settings.pop("password"), "utf-16")
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-8-sig"])
+def test_a_password_file_is_read(settings, tmp_path, encoding):
+    (path := tmp_path / "password").write_text(settings.pop("password"), encoding)
     assert at_shutdown(settings | {"password_file": str(path)}, LEAVE) == {}
 
 

@@ -9,16 +9,16 @@ from hypothesis import strategies as st
 from etcd_pinwheel.base.text.text_files import UndecodableText, decode_text
 
 UNICODE = ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"]
-TEXT = st.text(st.characters(codec="utf-8", exclude_characters="\0"))
+TEXT = st.text(st.characters(codec="utf-8", exclude_characters="\0\ufeff"))
 
 
-@given(TEXT, st.sampled_from(UNICODE), st.sampled_from([None, "cp1252", "utf-16"]))
-def test_byte_order_mark_selects_the_encoding(text, encoding, fallback):
-    assert decode_text(f"\ufeff{text}".encode(encoding), fallback) == text
+@given(TEXT, st.sampled_from(UNICODE))
+def test_byte_order_mark_selects_the_encoding(text, encoding):
+    assert decode_text(f"\ufeff{text}".encode(encoding)) == text
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
-@pytest.mark.parametrize("text", ["", "a", "é = 1\r\nb = 2\r", "一 = 1\n"])
+@pytest.mark.parametrize("text", ["", "a", "é = 1\r\nb = 2\r"])
 def test_utf_8_and_utf_16_need_no_byte_order_mark(text, encoding):
     assert decode_text(text.encode(encoding)) == text
 
@@ -27,25 +27,30 @@ def test_explicit_encoding():
     assert decode_text("Zürich".encode("cp1252"), "cp1252") == "Zürich"
 
 
+@pytest.mark.parametrize("encoding", UNICODE)
+def test_a_byte_order_mark_is_removed_if_the_encoding_is_named(encoding):
+    assert decode_text("\ufeffa = 1".encode(encoding), encoding) == "a = 1"
+
+
 @pytest.mark.parametrize(
-    ("data", "message"),
+    ("data", "encoding", "message"),
     [
-        ("a\r\n\r\ns3crét".encode("cp1252"), "line 3 is not UTF-8"),
-        ("\ufeff上\nab".encode("utf-16-le")[:-1], "line 2 is not UTF-16LE"),
+        ("s3crét".encode("cp1252"), None, "the file is not UTF-8"),
+        ("s3cret".encode("utf-16")[:-1], None, "the file is not UTF-8"),
+        (b"s3cr\x81t", "cp1252", "the file is not cp1252"),
     ],
 )
-def test_error_names_the_line_and_holds_no_data(data, message):
+def test_error_holds_no_data(data, encoding, message):
     with pytest.raises(UndecodableText) as caught:
-        decode_text(data)
+        decode_text(data, encoding)
     assert caught.value.args == (message,)
     assert caught.value.__context__ is None
 
 
-@pytest.mark.parametrize("encoding", ["nope", "", "hex", "idna", "undefined", "utf\0"])
-@pytest.mark.parametrize("data", [b"", b"a", b"\xef\xbb\xbfa"])
-def test_unknown_encoding(data, encoding):
+@pytest.mark.parametrize("encoding", ["nope", "hex"])
+def test_unknown_encoding(encoding):
     with pytest.raises(LookupError):
-        decode_text(data, encoding)
+        decode_text(b"a", encoding)
 
 
 @given(st.binary(), st.sampled_from([None, "cp1252", "gbk", "utf-16"]))

@@ -85,7 +85,7 @@ def test_new_password_that_needs_a_warning(piped, capsys, data, password, warnin
         (b"\n", "line 1 of standard input is blank"),
         (b" \r\ns3cret\r\n", "line 1 of standard input is blank"),
         ("s3crét".encode("cp1252"), "not UTF-8; save the file as UTF-8"),
-        ("s3cret".encode("utf-16")[:-1], "not UTF-16LE"),
+        ("s3cret".encode("utf-16")[:-1], "not UTF-8; save the file as UTF-8"),
         ("s3cret\u200b".encode(), "invisible character U.200B"),
         (b"s3cret\rother\r", "invisible character U.000D"),
         (b"# for alice\ns3cret\n", "pass only the line with the password"),
