@@ -15,7 +15,7 @@ from ruamel.yaml import YAML, events
 from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.reader import ReaderError
 
-from ..base.text.nesting import MAX_DEPTH, TooDeep
+from ..base.text.nesting import MAX_DEPTH
 from ..base.text.yaml_tabs import TabScanner
 from ..client.errors import InvalidArgument
 from ..client.formats.suffixes import format_of
@@ -196,8 +196,6 @@ class _Scanner(TabScanner):
     def fetch_more_tokens(self) -> Any:
         try:
             return super().fetch_more_tokens()
-        except TooDeep:
-            raise _ScanFailed(self.reader.index, "too-deep") from None
         except ValueError, OverflowError:  # An escape sequence beyond Unicode.
             raise _ScanFailed(self.reader.index, "bad-escape") from None
 

@@ -9,6 +9,7 @@ bidirectional overrides, line separators, invisible characters and lone surrogat
 
 import re
 from typing import Final
+lazy from shlex import quote
 
 _NOT_PLAIN_ASCII: Final = re.compile(r"[^ -~]")
 _NOT_PLAIN_ASCII_OR_LAYOUT: Final = re.compile(r"[^ -~\n\t]")
@@ -73,8 +74,6 @@ def shell_word(text: str) -> str:
     Unprintable text uses ``$'...'``, which is in POSIX.1-2024. A shell that lacks it reads a
     different word, but executes nothing.
     """
-    from shlex import quote  # only error messages need it
-
     return quote(text) if text.isprintable() else f"$'{_octal(text)}'"
 
 

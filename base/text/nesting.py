@@ -9,6 +9,7 @@ import re
 from collections.abc import Mapping
 from itertools import count
 from typing import Any, Final
+lazy import tomllib
 
 MAX_DEPTH: Final = 100
 """The maximum number of nested mappings and lists. ``{"a": [1]}`` has two levels."""
@@ -66,8 +67,6 @@ def parse_json(text: str | bytes, **options: Any) -> Any:
 
 def parse_toml(text: str) -> dict[str, Any]:
     """Like ``tomllib.loads``, but raise TooDeep beyond ``MAX_DEPTH`` levels."""
-    import tomllib
-
     if text.count(".") >= MAX_DEPTH:
         _check_toml_keys(text)
     try:

@@ -10,22 +10,14 @@ from ruamel.yaml.reader import Reader
 from ruamel.yaml.scanner import Scanner, ScannerError
 
 from ..internals import require
-from .nesting import MAX_DEPTH, TooDeep
 
-# An override of a renamed method would silently stop applying, and its limit with it
-require("ruamel.yaml", Scanner, "fetch_flow_collection_start")
+# An override of a renamed method would silently stop applying
 require("ruamel.yaml", Scanner, "scan_plain_spaces", "scan_to_next_token")
 require("ruamel.yaml", Reader("text"), "buffer", "column", "forward", "get_mark", "peek", "pointer")
 
 
 class TabScanner(Scanner):
     """A ``YAML.Scanner`` that accepts tabs. Its input must be text or bytes, not an open file."""
-
-    def fetch_flow_collection_start(self, *arguments: Any, **options: Any) -> None:
-        """Raise TooDeep for too many open brackets, because lookahead is quadratic in them."""
-        if self.flow_level >= MAX_DEPTH:
-            raise TooDeep
-        super().fetch_flow_collection_start(*arguments, **options)
 
     def scan_to_next_token(self) -> None:
         super().scan_to_next_token()

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from ...base.extras import install
+from ...base.text.limits import MAX_FILE_BYTES
 from ...base.text.nesting import TooDeep, check_depth, parse_toml
 from ...base.text.text_files import UndecodableText, decode_text, paste_hint, read_limited
 from ..errors import ConfigError
-from ..formats.limits import MAX_FILE_BYTES
 from ..formats.suffixes import format_of
 from ..paths import full_path
 
@@ -81,7 +81,7 @@ def _read(name: str) -> str:
         where = "" if path == name else f" ({path})"
         raise ConfigError(name, f"cannot be read: {error.strerror}{where}") from error
     except UndecodableText as error:
-        raise ConfigError(name, f"{error}; save the file as UTF-8") from error
+        raise ConfigError(name, f"{error}; save it as UTF-8") from error
     except ValueError as error:  # a null character in the name
         raise ConfigError(name, f"cannot be read: {error}") from error
     return StringIO(text, newline=None).read()  # normalizes line endings
@@ -97,8 +97,13 @@ def _parse(name: str, text: str, syntax: str, advice: str = "") -> Document:
         raise ConfigError(name, f"cannot be read: {TooDeep()}") from None
     except Exception as error:  # ruamel.yaml raises many types for malformed input
         problem = f"is not {syntax}: {error}{paste_hint(text) or advice}"
-        # YAML's own errors show the line, which may have a password
-        raise ConfigError(name, problem) from (None if syntax == "YAML" else error)
+    else:
+        return _document(name, text, syntax, document)
+    # Raised outside the handler, because a parser's error holds the file, which may have a password
+    raise ConfigError(name, problem)
+
+
+def _document(name: str, text: str, syntax: str, document: object) -> Document:
     if not isinstance(document, dict):
         raise ConfigError(name, f"must be a mapping of settings; got {type(document).__name__}")
     values = {str(key): value for key, value in document.items()}  # YAML has keys of any type

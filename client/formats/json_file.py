@@ -5,6 +5,8 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
+lazy import rapidjson
+
 from ...base.extras import install
 from ...base.text.nesting import check_depth, parse_json
 
@@ -16,18 +18,22 @@ def read_json(text: str) -> Any:
     try:
         return parse_json(text, object_pairs_hook=_without_duplicates)
     except json.JSONDecodeError as error:
-        problem = json_problem(error)
-        if not problem or text.startswith("#", error.pos):
-            raise ValueError(problem or str(error)) from None
+        problem = str(error)
+        if text.startswith(("//", "/*", "#"), error.pos):
+            problem = f"line {error.lineno} has a comment, which JSON forbids"
+        is_jsonc = text.startswith(("//", "/*"), error.pos) or "trailing comma" in error.msg
+        if not is_jsonc:
+            raise ValueError(problem) from None
     try:
         return _read_jsonc(text)
     except ImportError:
-        raise ValueError(f"{problem}, or install JSONC support: {install('settings')}") from None
+        raise ValueError(
+            f"{problem}; to allow it, install JSONC support: {install('settings')}"
+        ) from None
 
 
 def _read_jsonc(text: str) -> Any:
     """Parse JSONC. Unlike a JSON5 parser, RapidJSON still rejects unquoted names and the like."""
-    import rapidjson
 
     class Decoder(rapidjson.Decoder):
         def start_object(self) -> Any:
@@ -36,8 +42,6 @@ def _read_jsonc(text: str) -> Any:
         def end_object(self, pairs: Any) -> Any:
             return _without_duplicates(pairs)
 
-    if "\0" in text:  # Older versions of RapidJSON would ignore the rest of the file.
-        raise json.JSONDecodeError("Invalid control character", text, text.index("\0"))
     try:
         value = Decoder(parse_mode=rapidjson.PM_COMMENTS | rapidjson.PM_TRAILING_COMMAS)(text)
     except rapidjson.JSONDecodeError as error:
@@ -48,17 +52,6 @@ def _read_jsonc(text: str) -> Any:
         raise json.JSONDecodeError(found[2], text, position) from None
     check_depth(value)
     return value
-
-
-def json_problem(error: json.JSONDecodeError) -> str:
-    """Explain an error caused by a comment or a trailing comma. Return "" for other errors."""
-    before, after = error.doc[: error.pos].rstrip(), error.doc[error.pos :].lstrip()
-    if after.startswith(("//", "/*", "#")):
-        return f"line {error.lineno} has a comment, which JSON forbids; remove it"
-    if re.match(r",\s*[}\]]", after if after.startswith(",") else before[-1:] + after):
-        line = before.count("\n") + 1
-        return f"line {line} has a trailing comma; remove it"
-    return ""
 
 
 def _without_duplicates(pairs: Iterable[tuple[str, Any]]) -> dict[str, Any]:

@@ -18,10 +18,9 @@ from ruamel.yaml.reader import Reader
 from ruamel.yaml.representer import RoundTripRepresenter
 
 from ...base.internals import require
-from ...base.text.yaml_tabs import TabScanner
+from ...base.text.yaml_limits import bounded_yaml
+from ...base.text.yaml_problems import describe_error
 from ..timestamps import with_text
-from .yaml_limits import BoundedComposer
-from .yaml_problems import explain_error
 
 require("ruamel.yaml", SafeConstructor, "construct_document", "construct_object")
 require("ruamel.yaml", Reader("text").get_mark(), "buffer", "pointer")
@@ -51,14 +50,12 @@ _TAG: Final = re.compile(r"(?:&\S+\s+)?!")
 
 def read_yaml(text: str) -> tuple[list[Any], tuple[str, ...]]:
     """Parse YAML, and return its documents and any ambiguity warnings. Raises ValueError."""
-    yaml = YAML(typ="safe", pure=True)
-    yaml.Scanner = TabScanner
-    yaml.Composer = BoundedComposer
+    yaml = bounded_yaml()
     yaml.Constructor = _Constructor
     try:
         return list(yaml.load_all(text)), tuple(yaml.constructor.warnings)
     except MarkedYAMLError as error:
-        raise ValueError(explain_error(error, text)) from None
+        raise ValueError(describe_error(error)) from None
 
 
 def write_yaml(values: Mapping[str, Any]) -> str:

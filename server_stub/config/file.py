@@ -8,16 +8,19 @@ such as ``10m`` for a duration or a quoted number.
 import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
+lazy from ruamel.yaml.error import MarkedYAMLError, YAMLError
+lazy from ruamel.yaml.nodes import Node, ScalarNode, SequenceNode
+
+from ...base.text.limits import MAX_FILE_BYTES
+from ...base.text.nesting import TooDeep, check_depth
 from ...base.text.text_files import UndecodableText, decode_text, paste_hint, read_limited
 from .flag import Flag, FlagError, Support
 from .flags import BY_ANY_NAME, NO_DISCOVERY
+lazy from ...base.text.yaml_limits import bounded_yaml
+lazy from ...base.text.yaml_problems import describe_error
 
-if TYPE_CHECKING:
-    from ruamel.yaml.nodes import Node
-
-_MAX_FILE_BYTES: Final = 4_000_000
 _SECTIONS: Final = {
     "client-transport-security": "",
     "peer-transport-security": "peer-",
@@ -94,24 +97,27 @@ def read_file(path: Path, notices: list[str]) -> dict[str, tuple[str, str]]:
 
 def _load(path: Path, notices: list[str]) -> dict[str, Any]:
     """Load the first YAML document of a file."""
-    from .yaml_nodes import MALFORMED, compose
-
+    # ruamel.yaml raises the last three for an invalid escape and an unknown %YAML version
+    malformed = (YAMLError, ValueError, OverflowError, AssertionError)
     text = ""
     try:
-        text = decode_text(read_limited(path, _MAX_FILE_BYTES))
-        documents = compose(text)
+        text = decode_text(read_limited(path, MAX_FILE_BYTES))
+        documents = bounded_yaml().compose_all(text)
         first = next(documents, None)
-        loaded = None if first is None else _plain(first, path, notices)
+        loaded = None if first is None else _plain(first, path, notices, {})
+        check_depth(loaded)
     except OSError as error:
         raise FlagError(f"cannot read --config-file {path}: {error.strerror}") from None
     except UndecodableText as error:
         raise FlagError(f"cannot use --config-file {path}: {error}; save it as UTF-8") from None
-    except MALFORMED as error:
+    except RecursionError:  # a long chain of aliases
+        raise FlagError(f"cannot use --config-file {path}: {TooDeep()}") from None
+    except malformed as error:
         problem = f"{_describe(error)}{paste_hint(text)}"
         raise FlagError(f"cannot use --config-file {path}: {problem}") from None
     try:
         has_more = any(document.value for document in documents)
-    except MALFORMED:
+    except malformed:
         has_more = True
     if has_more:
         notices.append(f"everything after the first YAML document in {path} is ignored")
@@ -120,18 +126,20 @@ def _load(path: Path, notices: list[str]) -> dict[str, Any]:
     return loaded or {}
 
 
-def _plain(node: Node, path: Path, notices: list[str]) -> Any:
+def _plain(node: Node, path: Path, notices: list[str], converted: dict[Node, Any]) -> Any:
     """Convert a node to dicts, lists, strings and None. Scalars such as 007 stay as written."""
-    from ruamel.yaml.nodes import ScalarNode, SequenceNode
-
     if isinstance(node, ScalarNode):
         return None if node.tag == f"{_YAML_TAG}null" else node.value
+    if node in converted:  # an alias
+        return converted[node]
     if isinstance(node, SequenceNode):
-        return [_plain(item, path, notices) for item in node.value]
+        converted[node] = [_plain(item, path, notices, converted) for item in node.value]
+        return converted[node]
     merged: dict[str, Any] = {}
     own: dict[str, Any] = {}
     for key, value_node in node.value:
-        name, value = str(key.value), _plain(value_node, path, notices)
+        name = str(_plain(key, path, notices, converted))
+        value = _plain(value_node, path, notices, converted)
         if key.tag == f"{_YAML_TAG}merge":
             for source in value if isinstance(value, list) else [value]:
                 if not isinstance(source, dict):
@@ -141,16 +149,15 @@ def _plain(node: Node, path: Path, notices: list[str]) -> Any:
         if name in own:
             notices.append(f"{name} in {path} is set more than once; the last value is used")
         own[name] = value
-    return {**merged, **own}
+    converted[node] = {**merged, **own}
+    return converted[node]
 
 
 def _describe(error: Exception) -> str:
     """Describe a syntax error and its position on one line."""
-    mark = getattr(error, "problem_mark", None)
-    if mark is None:
-        return " ".join(str(error).split())
-    parts = filter(None, (getattr(error, "context", ""), getattr(error, "problem", "")))
-    return f"line {mark.line + 1}, column {mark.column + 1}: {', '.join(parts)}"
+    if isinstance(error, MarkedYAMLError):
+        return describe_error(error)
+    return " ".join(str(error).split())
 
 
 def _settings_in(content: dict[str, Any], path: Path) -> Iterator[tuple[str, str, Any]]:

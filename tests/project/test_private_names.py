@@ -62,7 +62,7 @@ def test_no_other_private_name_is_used():
 @pytest.mark.parametrize(
     ("owner", "name", "module"),
     [
-        ("ruamel.yaml.scanner:Scanner", "fetch_flow_collection_start", "base.text.yaml_tabs"),
+        ("ruamel.yaml.scanner:Scanner", "scan_plain_spaces", "base.text.yaml_tabs"),
         ("ruamel.yaml.composer:Composer", "compose_node", "client.formats.yaml_file"),
         ("dynaconf.base:", "UPPER_DEFAULT_SETTINGS", "client.integrations.dynaconf"),
         (

@@ -6,8 +6,8 @@ from contextlib import suppress
 from functools import reduce
 from typing import Any, Final
 
+from ....base.text.limits import Expansion
 from ....base.text.nesting import MAX_DEPTH, TooDeep
-from ...formats.limits import Expansion
 from .values import below
 
 WORD: Final = re.compile(r'"[^"]+"(?![^.\[])|[^\s.\[\]/*:@]+')

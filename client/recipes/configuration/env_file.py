@@ -15,8 +15,8 @@ from typing import Any, Final
 from dotenv.parser import parse_stream
 from dotenv.variables import Variable, parse_variables
 
+from ....base.text.limits import Expansion
 from ....base.text.nesting import MAX_DEPTH, TooDeep
-from ...formats.limits import Expansion
 from .values import below
 
 NESTED: Final = "__"

@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Any, Final
 
 from ....base.extras import install
+from ....base.text.limits import MAX_FILE_BYTES
 from ....base.text.nesting import TooDeep, check_depth
 from ....base.text.text_files import UndecodableText, decode_text, paste_hint
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
-from ...formats.limits import MAX_FILE_BYTES
 from ...formats.suffixes import FORMATS, Format, format_of
 from ...runtime import events
 from .dotted_names import (
@@ -56,7 +56,7 @@ def load_settings(
 
     Args:
         path: The file.
-        encoding: The encoding of a file without a byte-order mark. The default is UTF-8.
+        encoding: The file's encoding. UTF-8 and UTF-16 are detected by default.
         format: The file format. By default the file name selects it, as in ``app.yml`` or
             ``.env.production``.
         profile: The active Spring or Quarkus profiles, as a list or a comma-separated string.
@@ -161,15 +161,7 @@ def decode_settings(
     """Parse the contents of a file, and return its settings and any warnings. Raises ValueError."""
     if len(data) > MAX_FILE_BYTES:
         raise ValueError(f"the file must be at most {MAX_FILE_BYTES:,} bytes")
-    text = _decode(data, options)
-    try:
-        documents, warnings = parse(text, file_format, use_environment=options.use_environment)
-    except ImportError as error:
-        raise _missing_dependency(error) from None
-    except RecursionError:  # for example, a long chain of YAML merge keys
-        raise TooDeep from None
-    except Exception as error:  # The libraries raise many types for malformed input.
-        raise ValueError(_with_hint(str(error), text)) from None
+    documents, warnings = _parse(_decode(data, options), file_format, options)
     values = _combine(documents, file_format, options)
     if options.profile is None and file_format in ("yaml", "properties"):
         warnings = [*unapplied_profiles(documents, options), *warnings]
@@ -231,11 +223,26 @@ def _decode(data: bytes, options: FileOptions) -> str:
         text = decode_text(data, options.encoding)
     except UndecodableText as error:
         example = options.spell("encoding", "cp1252")
-        advice = f"save the file as UTF-8, or name its encoding, as in {example}"
+        advice = f"save it as UTF-8, or name its encoding, as in {example}"
         raise OptionNeeded("encoding", str(error), advice) from None
     except LookupError:
         raise InvalidArgument(f"unknown encoding {options.encoding!r}") from None
     return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def _parse(
+    text: str, file_format: Format, options: FileOptions
+) -> tuple[Sequence[Any], Sequence[str]]:
+    try:
+        return parse(text, file_format, use_environment=options.use_environment)
+    except ImportError as error:
+        raise _missing_dependency(error) from None
+    except RecursionError:  # for example, a long chain of YAML merge keys
+        raise TooDeep from None
+    except Exception as error:  # The libraries raise many types for malformed input.
+        problem = _with_hint(str(error), text)
+    # Raised outside the handler, because a parser's error holds the file, which may have a password
+    raise ValueError(problem)
 
 
 def _combine(documents: Sequence[Any], file_format: Format, options: FileOptions) -> dict[str, Any]:

@@ -385,9 +385,7 @@ def test_files_as_editors_save_them(tmp_path: Path, written: Callable[[str], byt
 def test_a_file_in_another_encoding(tmp_path: Path) -> None:
     path = tmp_path / "etcd.toml"
     path.write_bytes('timeout = 3\n\nserver_name = "Zürich"'.encode("latin-1"))
-    with pytest.raises(
-        ConfigError, match=r"etcd\.toml: .*line 3 is not UTF-8; save the file as UTF-8"
-    ):
+    with pytest.raises(ConfigError, match=r"etcd\.toml: .*the file is not UTF-8; save it as UTF-8"):
         Config.from_toml(path)
 
 

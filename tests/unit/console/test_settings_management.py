@@ -8,7 +8,7 @@ import pytest
 from pydantic import BaseModel, SecretStr
 
 from etcd_pinwheel import InvalidArgument, load_settings
-from etcd_pinwheel.client.formats.limits import MAX_FILE_BYTES
+from etcd_pinwheel.base.text.limits import MAX_FILE_BYTES
 from etcd_pinwheel.client.formats.suffixes import FORMATS
 from etcd_pinwheel.console.fields import Fields
 from etcd_pinwheel.console.screen import ActionRejected
@@ -55,7 +55,7 @@ def test_an_upload_is_parsed_like_the_file_on_disk(tmp_path, name, data, options
     ("name", "data", "field", "cause"),
     [
         ("app.txt", b"a: 1", "format", "the file name must end in one of .toml, .yaml, "),
-        ("app.yaml", "a: 1\nb: é".encode("cp1252"), "encoding", "line 2 is not UTF-8"),
+        ("app.yaml", "a: 1\nb: é".encode("cp1252"), "encoding", "the file is not UTF-8"),
         ("app.yaml", SPRING, "profile", "the file has the profiles prod"),
         ("app.yaml", b"a: 1\n---\na: 2", "profile", "a has different values in two documents"),
         ("app.yaml", b"db.size: 1", "dotted_names", '"db.size" could be one name with dots'),

@@ -2,6 +2,7 @@
 
 import os
 import pickle
+import re
 import traceback
 from pathlib import Path
 
@@ -10,8 +11,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import Client, Config, ConfigError, EmptyConfigWarning
+from etcd_pinwheel.base.text.limits import MAX_FILE_BYTES
 from etcd_pinwheel.benchmarks.failover.scenario_file import read_scenario
-from etcd_pinwheel.client.formats.limits import MAX_FILE_BYTES
 from tests.support.plugins.skips import not_applicable
 
 SECRET = "hunter2zq"
@@ -64,7 +65,7 @@ def everything_in(error):
 def test_an_error_gives_the_line_instead_of_the_secret(suffix, text, line):
     error = rejection_of(f"etcd.{suffix}", text % SECRET)
     assert SECRET not in everything_in(error)
-    assert f"line {line})" in str(error)
+    assert re.search(rf"line {line}[,)]", str(error))
 
 
 FILE = f"etcd_pinwheel:\n  timeout: 3\n  password: {SECRET}\n  retry: safe\n  username: app\n"

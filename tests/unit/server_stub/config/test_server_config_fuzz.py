@@ -138,20 +138,27 @@ def aliases(first, step):
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        pytest.param(aliases("[x]", "[{}]"), "aliases expand", id="lists"),
-        pytest.param(aliases("{x: 1}", "{{<<: [{}]}}"), "aliases expand", id="merges"),
-        pytest.param(re.sub(r"a.: ", "? ", aliases("[x]", "[{}]")), "aliases expand", id="keys"),
+        pytest.param(aliases("[x]", "[{}]"), "aliases are expanded", id="lists"),
+        pytest.param(aliases("{x: 1}", "{{<<: [{}]}}"), "aliases are expanded", id="merges"),
         pytest.param(
-            f"a: &a {'x' * 10_000}\nname: [{'*a, ' * 2000}]", "aliases expand", id="long text"
+            re.sub(r"a.: ", "? ", aliases("[x]", "[{}]")), "aliases are expanded", id="keys"
         ),
-        pytest.param("name: &a [*a]", "nested too deeply", id="list in itself"),
-        pytest.param("a: &a {<<: *a}", "nested too deeply", id="mapping in itself"),
+        pytest.param(
+            f"a: &a {'x' * 10_000}\nname: [{'*a, ' * 2000}]", "aliases are expanded", id="long text"
+        ),
+        pytest.param(
+            "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}]\n" for n in range(1500)),
+            "limit of 100 levels",
+            id="chain of aliases",
+        ),
+        pytest.param("name: &a [*a]", "inside its own anchor", id="list in itself"),
+        pytest.param("a: &a {<<: *a}", "inside its own anchor", id="mapping in itself"),
         *(
-            pytest.param("a: " + "[" * n + "]" * n, "nested too deeply", id=f"flow {n}")
+            pytest.param("a: " + "[" * n + "]" * n, "limit of 100 levels", id=f"flow {n}")
             for n in DEPTHS
         ),
         *(
-            pytest.param("a:\n" + "- " * n + "x", "nested too deeply", id=f"block {n}")
+            pytest.param("a:\n" + "- " * n + "x", "limit of 100 levels", id=f"block {n}")
             for n in DEPTHS
         ),
     ],

@@ -1,14 +1,12 @@
 """Settings files as users save them load correctly, or fail with a message that names the cause."""
 
-import json
 from pathlib import Path
 from typing import Any
 
 import pytest
 from dotenv import dotenv_values
 
-from etcd_pinwheel import InvalidArgument
-from etcd_pinwheel.client.formats.json_file import json_problem
+from etcd_pinwheel import Config, ConfigError, InvalidArgument
 from etcd_pinwheel.client.recipes.configuration.files import (
     load_settings,
     read_defaults,
@@ -45,19 +43,11 @@ def test_encodings_and_line_ends(name: str, encoding: str, tmp_path: Path) -> No
 def test_other_code_pages_require_an_encoding(name: str, tmp_path: Path) -> None:
     file = tmp_path / name.upper()
     file.write_bytes(TEXTS[name].encode("cp1252"))
-    with pytest.raises(InvalidArgument, match=r"line 1 is not UTF-8.*encoding="):
+    with pytest.raises(InvalidArgument, match=r"the file is not UTF-8.*encoding="):
         load_settings(file)
     assert load_settings(file, encoding="cp1252") == expected(name)
     with pytest.raises(InvalidArgument, match="unknown encoding 'klingon'"):
         load_settings(file, encoding="klingon")
-
-
-@pytest.mark.parametrize("at", [",", "}"])
-def test_trailing_comma_is_found_on_every_python_version(at: str) -> None:
-    """The error points at the comma instead of the token after it."""
-    text = '{"a": 1,\n}'
-    error = json.JSONDecodeError("", text, text.index(at))
-    assert json_problem(error).startswith("line 1 has a trailing comma")
 
 
 def test_empty_files_have_no_settings(tmp_path: Path) -> None:
@@ -166,5 +156,31 @@ def test_errors_name_the_file_and_cause(name: str, text: str, message: str, tmp_
 
 def test_a_duplicate_key_is_reported_without_its_values(tmp_path: Path) -> None:
     (tmp_path / "s.yaml").write_text("password: hunter2\npassword: hunter3")
-    with pytest.raises(InvalidArgument, match=r'found duplicate key "password" \(at line 2\)$'):
+    with pytest.raises(
+        InvalidArgument, match=r'found duplicate key "password" \(at line 2, column 1\)'
+    ):
         load_settings(tmp_path / "s.yaml")
+
+
+@pytest.mark.parametrize("load", [load_settings, Config.from_toml])
+@pytest.mark.parametrize(
+    ("name", "data"),
+    [
+        ("s.toml", b'password = "hunter2"\nb = \n'),
+        ("s.toml", b'password = "hunter2\xe9"'),
+        ("s.json", b'{"password": "hunter2" "b": 1}'),
+        ("s.json", b'{"password": "hunter2" /* c */ "b": 1}'),
+        ("s.yaml", b"password: 'hunter2\nb: 1"),
+        ("s.yaml", b"password: *hunter2"),
+        ("s.yaml", b"password: !hunter2"),
+        ("s.yaml", b"password: !!int hunter2"),
+    ],
+)
+def test_no_error_in_the_chain_holds_a_password(load, name, data, tmp_path):
+    (tmp_path / name).write_bytes(data)
+    with pytest.raises((InvalidArgument, ConfigError)) as caught:
+        load(tmp_path / name)
+    error = caught.value
+    while error is not None:
+        assert "hunter2" not in f"{error} {error!r} {vars(error)}"
+        error = error.__cause__ or error.__context__

@@ -1,6 +1,8 @@
 """JSON settings files with comments and trailing commas."""
 
 import json
+import re
+import subprocess
 import sys
 
 import pytest
@@ -50,16 +52,20 @@ def test_malformed_files(tmp_path, text, message):
         load_settings(tmp_path / "a.json")
 
 
-@pytest.mark.parametrize(
-    ("text", "problem"),
-    [
-        ("{\n// a\n}", "line 2 has a comment"),
-        ('{\n"a": [1, 2],\n}', "line 2 has a trailing comma"),
-        ('{"a": [\n1,\n2,\n\n]}', "line 3 has a trailing comma"),
-    ],
-)
-def test_only_jsonc_needs_the_extra(monkeypatch, text, problem):
-    monkeypatch.setitem(sys.modules, "rapidjson", None)
-    assert read_json('{"a": "//"}') == {"a": "//"}
-    with pytest.raises(ValueError, match=f"{problem}.*settings"):
-        read_json(text)
+def test_only_jsonc_needs_the_extra():
+    program = """if True:
+        import sys
+        sys.modules["rapidjson"] = None
+        from etcd_pinwheel.client.formats.json_file import read_json
+        for text in sys.argv[1:]:
+            try:
+                print(read_json(text))
+            except ValueError as error:
+                print(error)
+    """
+    texts = ['{"a": "//"}', "{\n// a\n}", '{\n"a": [1, 2],\n}']
+    output = subprocess.check_output([sys.executable, "-c", program, *texts], text=True)
+    plain, comment, comma = output.splitlines()
+    assert plain == "{'a': '//'}"
+    assert re.match("line 2 has a comment.*settings", comment)
+    assert re.search("trailing comma.*line 2.*settings", comma)

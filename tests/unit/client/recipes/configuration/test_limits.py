@@ -5,8 +5,8 @@ import json
 import pytest
 
 from etcd_pinwheel import InvalidArgument, SettingsError, load_settings, save_settings
+from etcd_pinwheel.base.text import yaml_limits
 from etcd_pinwheel.base.text.nesting import MAX_DEPTH
-from etcd_pinwheel.client.recipes.configuration import yaml_limits
 from etcd_pinwheel.client.recipes.configuration.cache_file import ReleaseCacheFile
 from etcd_pinwheel.client.recipes.configuration.limits import check_limits
 from etcd_pinwheel.client.recipes.configuration.release import Layer, Release, check_size

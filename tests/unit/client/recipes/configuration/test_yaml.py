@@ -13,8 +13,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import InvalidArgument, load_settings, save_settings
+from etcd_pinwheel.client import timestamps
 from etcd_pinwheel.client.formats.yaml_file import in_yaml_1_1, read_yaml, write_yaml
-from etcd_pinwheel.client.recipes.configuration import timestamps
 from etcd_pinwheel.client.recipes.configuration.files import MAX_WARNINGS
 from etcd_pinwheel.client.recipes.configuration.release import Release, stored_form
 
@@ -152,8 +152,10 @@ def test_tabs_after_a_dash() -> None:
         ("a: 1\nhost: {{ db_host }}\n", "line 2 has {{ db_host }}: fill in the template"),
         ("a: 1\nhost: {{ db_host }}.example\n", "line 2 has {{ db_host }}: fill in the template"),
         ("{% if x %}\na: 1\n", "line 1 has {% if x %}: fill in the template"),
-        ("title: Billing: all\n", "must be quoted.*line 1"),
-        ("owner: @ann\n", "must be quoted.*line 1"),
+        ("title: Billing: all\n", "mapping values are not allowed here .at line 1, column 15"),
+        ("owner: @ann\n", "cannot start any token .at line 1, column 8"),
+        ("a: 1\npool:5\n\nhost: x\n", "could not find expected ':'.* from line 2"),
+        ("a: 'x\nb: 1\n", "unexpected end of stream.* quoted scalar from line 1"),
         ("files: *.txt\n", "must be quoted.*line 1"),
         ('ports:\n  8080: a\n  "8080": b\n', "ports.8080 appears twice, as 8080 and as '8080'"),
         ('true: a\n"true": b\n', "true appears twice"),
@@ -165,39 +167,6 @@ def test_messages_name_the_cause(text: str, message: str, tmp_path: Path) -> Non
     with pytest.raises(InvalidArgument, match=message) as caught:
         load_settings(file)
     assert str(caught.value).startswith(str(file))
-
-
-QUOTES = "a string that contains ': ' must be quoted"
-SPACE = "a space is missing after the ':'"
-WITHIN = "this line is nested under a setting that already has a value"
-ANY = f"{QUOTES}, or the line above has no ': ', or it has a value and is indented less"
-
-
-@pytest.mark.parametrize(
-    ("text", "cause", "line"),
-    [
-        ("a: 1\ntitle: Billing: all\n", QUOTES, 2),
-        ("- title: Billing: all\n", QUOTES, 1),
-        ("pool:5\nhost: x\n", SPACE, 1),
-        ("a: 1\npool:5\n\nhost: x\n", SPACE, 2),
-        ("a: 1\npool:5\n", SPACE, 2),
-        ("db:\n  pool:5\n  host: x\n", SPACE, 2),
-        ("db:\n  - pool:5\n    host: x\n", SPACE, 2),
-        ("db: prod\n  pool: 5\n", WITHIN, 2),
-        ("- db: prod\n\n    pool: 5\n", WITHIN, 3),
-        ("db: 'prod'  # the old one\n  # more load\n  pool: 5\n", WITHIN, 3),
-        ("text: Hello\n  world\n  note: x\n", ANY, 3),
-        ("host\npool: 5\n", ANY, 2),
-        ("url:\n  http://a.example\n  pool: 5\n", ANY, 3),
-        ("a: 1\nhost\npool: 5\n", "could not find expected ':'", 2),
-    ],
-)
-def test_unexpected_keys_are_explained(text: str, cause: str, line: int) -> None:
-    with pytest.raises(ValueError, match=rf"\(at line {line}\)$") as caught:
-        read_yaml(text)
-    output = str(caught.value)
-    assert cause in output
-    assert (ANY in output) is (cause == ANY)
 
 
 def test_ambiguous_strings_are_saved_in_quotes(tmp_path: Path) -> None:
