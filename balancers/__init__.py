@@ -4,9 +4,6 @@ A balancer is a plain object that does no I/O. Its driver supplies the connectio
 the random number generator.
 """
 
-from typing import TYPE_CHECKING
-
-from ..base.lazy import lazy_attributes
 from .api import (
     Action,
     Balancer,
@@ -52,25 +49,10 @@ from .api import (
     TimerFired,
     WakeCalls,
 )
-
-if TYPE_CHECKING:
-    from .health_aware import HealthAware, HealthAwareOptions
-    from .pinned_multi import PinnedMulti
-    from .pinned_single import PinnedSingle
-    from .round_robin import RoundRobin
-else:
-    _POLICIES = ("health_aware", "pinned_multi", "pinned_single", "round_robin")
-    __getattr__, __dir__ = lazy_attributes(
-        __name__,
-        {
-            "HealthAware": ".health_aware",
-            "HealthAwareOptions": ".health_aware",
-            "PinnedMulti": ".pinned_multi",
-            "PinnedSingle": ".pinned_single",
-            "RoundRobin": ".round_robin",
-            **{name: f".{name}" for name in _POLICIES},
-        },
-    )
+lazy from .health_aware import HealthAware, HealthAwareOptions
+lazy from .pinned_multi import PinnedMulti
+lazy from .pinned_single import PinnedSingle
+lazy from .round_robin import RoundRobin
 
 __all__ = [
     "Action",

@@ -19,10 +19,9 @@ from contextvars import Context, ContextVar
 from datetime import UTC, datetime
 from random import Random, SystemRandom
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final
-
-if TYPE_CHECKING:
-    from concurrent.futures import Executor
+from typing import Any, Final
+lazy import getpass
+lazy from concurrent.futures import Executor, ThreadPoolExecutor
 
 
 class SimulationError(RuntimeError):
@@ -58,8 +57,6 @@ class Environment:
 
     def username(self) -> str:
         """Return the login name. Raises ``KeyError`` or ``OSError`` if there is none."""
-        import getpass
-
         return getpass.getuser()
 
     def hostname(self) -> str:
@@ -102,8 +99,6 @@ class Environment:
 
     def new_executor(self, workers: int, name: str) -> Executor:
         """Create a thread pool."""
-        from concurrent.futures import ThreadPoolExecutor
-
         return ThreadPoolExecutor(workers, thread_name_prefix=name)
 
     def start_thread(self, thread: threading.Thread, start: Callable[[], None]) -> None:

@@ -7,9 +7,11 @@ import sys
 from pathlib import Path
 from types import TracebackType
 from typing import Final
+lazy from traceback import format_exception
 
 from ..base.extras import install
 from ..client.platforms import exit_by_sigint, prepare_standard_streams
+lazy from ..base.text.escaping import escape_message
 
 _GC_THRESHOLD: Final = 100_000
 """More objects than a short command allocates, so that it exits before the first collection."""
@@ -42,10 +44,6 @@ def _print_crash(
     kind: type[BaseException], error: BaseException, traceback: TracebackType | None
 ) -> None:
     """Print an uncaught exception. Its message may quote untrusted text."""
-    from traceback import format_exception
-
-    from ..base.text.escaping import escape_message
-
     report = "".join(format_exception(kind, error, traceback))
     print(escape_message(report.rstrip("\n")), file=sys.stderr)
 

@@ -7,6 +7,7 @@ command. click does neither, so every command derives from :class:`GoFlags`.
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
+lazy from difflib import get_close_matches
 
 import click
 from click.core import ParameterSource
@@ -14,6 +15,8 @@ from click.types import IntParamType
 
 from .exits import BadArguments
 from .output.releases import LATEST, RELEASES
+lazy from ..base.text.go_syntax import boolean, duration
+lazy from .output.output import FORMATS
 
 ETCDCTL: Final = "etcdctl"
 """The program name under which the CLI acts as a drop-in replacement for etcdctl."""
@@ -34,8 +37,6 @@ class Duration(_SecondsType):
     ) -> float:
         if isinstance(value, int | float):
             return float(value)
-        from ..base.text.go_syntax import duration
-
         try:
             seconds = duration(str(value))
         except ValueError:
@@ -79,8 +80,6 @@ FILE: Final = click.Path(readable=False)
 
 def _complete_format(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """Complete the name of an output format."""
-    from .output.output import FORMATS
-
     return [each for each in FORMATS if each.startswith(incomplete)]
 
 
@@ -334,8 +333,6 @@ def to_click_syntax(
 
 
 def _is_true(value: str, option: click.Option) -> bool:
-    from ..base.text.go_syntax import boolean
-
     try:
         return boolean(value)
     except ValueError:
@@ -424,7 +421,5 @@ class Verbs(GoFlags, click.Group):
 
 
 def _suggestion(word: str, names: Sequence[str]) -> str:
-    from difflib import get_close_matches
-
     close = get_close_matches(word, names, n=1)
     return f"; did you mean {close[0]!r}?" if close else ""

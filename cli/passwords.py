@@ -4,6 +4,7 @@ import sys
 import unicodedata
 from collections.abc import Mapping
 from typing import Any, Final
+lazy import getpass
 
 from ..base.text.escaping import escape_line
 from ..client.arguments import is_text
@@ -152,8 +153,6 @@ def _prompt(prompt: str, error_without_terminal: str) -> str:
     """Read a password from the terminal without echo."""
     if not has_terminal():
         raise BadArguments(error_without_terminal)
-    import getpass
-
     try:
         return getpass.getpass(f"{escape_line(prompt)}: ")
     except EOFError:  # Ctrl-D

@@ -18,6 +18,7 @@ from . import exits
 from .flags import ETCDCTL, Verbs, write_connection_flags
 from .output import stderr
 from .signals import Terminated
+lazy from .verbs.version import show
 
 COMMANDS: Final = {
     "Keys": {
@@ -108,8 +109,6 @@ class Program(Verbs):
 
 def _show_version(ctx: click.Context, param: click.Parameter, is_requested: bool) -> None:
     if is_requested:
-        from .verbs.version import show
-
         show()
         ctx.exit()
 

@@ -21,6 +21,7 @@ from .local_policy import allow_local_import
 from .output.logs import enable_debug_logs, escaping_last_resort
 from .output.output import Output
 from .output.releases import LATEST
+lazy from .trust import pin_server_certificates
 
 
 class Session:
@@ -82,8 +83,6 @@ class Session:
             config = with_secure_discovery(config)
         if not self.flags.get("insecure_skip_tls_verify"):
             return config
-        from .trust import pin_server_certificates
-
         requires_tls = self.flags.get("insecure_transport") is False
         return pin_server_certificates(config, may_lack_tls=not requires_tls)
 

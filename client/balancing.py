@@ -9,6 +9,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random
 from typing import Any, Final, Protocol, cast
+lazy from importlib.metadata import entry_points
+lazy from pkgutil import resolve_name
 
 from tenacity.wait import wait_base
 
@@ -28,6 +30,7 @@ from .error_handler.health_aware import HEALTH_AWARE_TABLE
 from .error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
 from .error_handler.retry_policy import RetryState, Wait
 from .errors import ConfigError
+lazy from ..base.text.go_syntax import option_seconds
 
 __all__ = [
     "BUILT_IN",
@@ -163,8 +166,6 @@ def _pinned_multi(random: Random, options: Mapping[str, Any]) -> Balancer:
 def _pinned_single(random: Random, options: Mapping[str, Any]) -> Balancer:
     _check_names("pinned_single", options, "dial_timeout_seconds")
     if isinstance(text := options.get("dial_timeout_seconds"), str):
-        from ..base.text.go_syntax import option_seconds
-
         options = {"dial_timeout_seconds": option_seconds("dial_timeout_seconds", text)}
     return balancers.PinnedSingle(**options)
 
@@ -212,8 +213,6 @@ def policy_of(name: str | BalancingPolicy) -> BalancingPolicy:
         return name
     if found := BUILT_IN.get(name):
         return found
-    from importlib.metadata import entry_points  # slow to import, and seldom needed
-
     plugged = {point.name: point for point in entry_points(group=ENTRY_POINT_GROUP)}
     if name in plugged:
         loaded = plugged[name].load()
@@ -229,8 +228,6 @@ def policy_of(name: str | BalancingPolicy) -> BalancingPolicy:
 
 
 def _import_policy(name: str) -> object:
-    from pkgutil import resolve_name
-
     try:
         return resolve_name(name)
     except Exception as error:  # importing runs the user's code

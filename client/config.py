@@ -59,12 +59,12 @@ from .interceptors.api import Interceptor, to_interceptors
 from .metadata import MetadataValue, merge_metadata
 from .paths import PathLike, full_path
 from .tokens import reject_other_token
+lazy from .balancing import BalancingPolicy
+lazy from .config_sources.proxy import parse_proxy
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # optional libraries, which only annotations name
     from opentelemetry.trace import TracerProvider
     from prometheus_client import CollectorRegistry
-
-    from .balancing import BalancingPolicy
 
 ChannelArgument: TypeAlias = int | str | SupportsInt
 """An integer, a string, or a gRPC object that wraps a pointer."""
@@ -106,7 +106,7 @@ class Config:
     sync_interval: float | None = None
     """How often to refresh the endpoints from the member list, or from DNS with ``discovery_srv``.
     None disables it."""
-    balancer: str | BalancingPolicy = DEFAULT_POLICY
+    balancer: "str | BalancingPolicy" = DEFAULT_POLICY
     """The balancing policy: a name, ``module:attribute``, or a BalancingPolicy."""
     balancer_options: Mapping[str, Any] = field(default_factory=dict)
     """The options of the balancing policy."""
@@ -180,9 +180,9 @@ class Config:
     proxy: str | None = field(default=None, repr=False)
     """An HTTP proxy, such as ``http://10.0.0.9:3128``. The proxy variables of the environment are
     ignored."""
-    metrics: bool | CollectorRegistry = False
+    metrics: "bool | CollectorRegistry" = False
     """Whether to export Prometheus metrics, to the default registry or to the given one."""
-    tracing: bool | TracerProvider = False
+    tracing: "bool | TracerProvider" = False
     """Whether to create OpenTelemetry spans, with the global provider or the given one."""
     batch_reads: bool = False
     """Whether to send concurrent gets together, as one read-only transaction."""
@@ -229,8 +229,6 @@ class Config:
         if self.transport == "http2" and self.grpc_options:
             raise ConfigError("grpc_options", "requires the transport 'grpcio'")
         if self.proxy is not None:
-            from .config_sources.proxy import parse_proxy
-
             parse_proxy(self.proxy)
         for name, method in _SWITCHES.items():
             value = getattr(self, name)
@@ -395,7 +393,7 @@ class Settings(TypedDict, total=False):
     discovery_srv_name: str | None
     srv_resolver: SrvResolver | None
     sync_interval: Duration | None
-    balancer: str | BalancingPolicy
+    balancer: "str | BalancingPolicy"
     balancer_options: Mapping[str, Any]
     zone: str | None
     cluster_id: int | str | None
@@ -429,8 +427,8 @@ class Settings(TypedDict, total=False):
     grpc_options: Mapping[str, ChannelArgument]
     transport: TransportName
     proxy: str | None
-    metrics: bool | CollectorRegistry
-    tracing: bool | TracerProvider
+    metrics: "bool | CollectorRegistry"
+    tracing: "bool | TracerProvider"
 
 
 _TLS_NAMES: Final = tuple(each.name for each in fields(Tls))
@@ -517,8 +515,6 @@ def parse_cluster_id(value: Any) -> int | None:
 def _check_policy(value: Any) -> None:
     if isinstance(value, str):
         return
-    from .balancing import BalancingPolicy  # here, because a policy's name does not need it
-
     if not isinstance(value, BalancingPolicy):
         problem = f"must be a policy's name or a BalancingPolicy; got {value!r}"
         raise ConfigError("balancer", problem)

@@ -56,13 +56,13 @@ Transport exceptions are never raised directly. They are available as ``__cause_
 """
 
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
+lazy import pickle
+lazy from traceback import format_exception_only
 
 from ..base.text.escaping import escape_line
 from ..protos.errors import Code
-
-if TYPE_CHECKING:
-    from .results import KeyValue
+lazy from .results import KeyValue
 
 
 class EtcdError(Exception):
@@ -106,22 +106,16 @@ class _Origin:
         return self
 
     def __reduce__(self) -> tuple[Any, ...]:
-        import pickle
-
         try:
             pickled = pickle.dumps(self.error)
             pickle.loads(pickled)
         except Exception:
-            from traceback import format_exception_only
-
             text = "".join(format_exception_only(self.error)).strip()
             pickled = pickle.dumps(Exception(text))
         return _arrived, (pickled,)
 
 
 def _arrived(pickled: bytes) -> _Origin:
-    import pickle
-
     return _Origin(pickle.loads(pickled))
 
 

@@ -6,6 +6,7 @@ from typing import Any, Final, overload
 
 from ..protos import etcdserverpb as pb
 from ..protos import mvccpb
+lazy from .stored_json import load_json
 
 MIN_DEFERRED_KEYS: Final = 10_000
 """A range of this size is converted while the application iterates over it. Keeping an object for
@@ -36,8 +37,6 @@ def text_of(key: bytes, value: bytes) -> str:
 
 def json_of(key: bytes, value: bytes) -> Any:
     """Parse a value as JSON, or raise a ValueError that names the key."""
-    from .stored_json import load_json
-
     text = text_of(key, value)
     try:
         return load_json(text)

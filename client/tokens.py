@@ -2,6 +2,8 @@
 
 import re
 from typing import Any, Final
+lazy import base64
+lazy import json
 
 from .errors import InvalidArgument
 from .metadata import Metadata
@@ -14,9 +16,6 @@ def claims_of(text: str) -> dict[str, Any]:
     """Return the unverified claims of a JWT (RFC 7519), or none for any other token."""
     if text.count(".") != 2:
         return {}
-    import base64
-    import json
-
     try:
         claims = json.loads(base64.urlsafe_b64decode(text.split(".")[1] + "=="))
     except ValueError, RecursionError:

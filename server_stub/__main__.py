@@ -6,8 +6,19 @@ The exit code is 0 for a clean shutdown, 1 for a failure and 2 for an invalid co
 """
 
 import io
+import os
 import sys
 from collections.abc import Sequence
+lazy import platform
+
+lazy from ..base import __version__
+lazy from ..base.text.escaping import escape_message
+lazy from .config import FlagError, HelpRequested, Settings, VersionRequested, parse
+lazy from .config.restore_command import parse_restore
+lazy from .extras import how_to_install
+lazy from .member import restore
+lazy from .process import run
+lazy from .version import SERVER_VERSION
 
 EXIT_STOPPED = 0
 EXIT_FAILED = 1
@@ -27,8 +38,6 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         return _main(list(sys.argv[1:] if argv is None else argv))
     except ModuleNotFoundError as missing:
-        from .extras import how_to_install
-
         if not (hint := how_to_install(missing)):
             raise
         print(f"{missing}; {hint}", file=sys.stderr)
@@ -40,42 +49,30 @@ def _main(arguments: list[str]) -> int:
         return _print_version()
     if arguments[:1] == [RESTORE]:
         return _restore(arguments[1:])
-    from os import environ
-
-    from .config import FlagError, HelpRequested, Settings, VersionRequested, parse
-
     try:
-        settings: Settings = parse(arguments, environ)
+        settings: Settings = parse(arguments, os.environ)
     except VersionRequested:
         return _print_version()
     except HelpRequested as request:
         return _print(str(request))
     except FlagError as error:
         return _usage_error(error)
-    from .process import run
-
     return EXIT_STOPPED if run(settings) else EXIT_FAILED
 
 
 def _restore(arguments: Sequence[str]) -> int:
-    from .config import FlagError, HelpRequested
-    from .config.restore_command import parse_restore
-
     try:
         restore_request = parse_restore(arguments)
     except HelpRequested as request:
         return _print(str(request))
     except FlagError as error:
         return _usage_error(error)
-    from .member.restore import run
 
-    return EXIT_STOPPED if run(restore_request) else EXIT_FAILED
+    return EXIT_STOPPED if restore.run(restore_request) else EXIT_FAILED
 
 
 def _print(text: str) -> int:
     """Print to stdout, tolerating a reader such as ``head`` that closes the pipe early."""
-    import os
-
     try:
         print(text, flush=True)
     except BrokenPipeError:  # redirect stdout, or the flush at exit would fail too
@@ -84,16 +81,11 @@ def _print(text: str) -> int:
 
 
 def _usage_error(error: Exception) -> int:
-    from ..base.text.escaping import escape_message
-
     print(f"{escape_message(str(error))}\nSee --help for the flags.", file=sys.stderr)
     return EXIT_USAGE
 
 
 def _print_version() -> int:
-    from ..base import __version__
-    from .version import SERVER_VERSION
-
     release, _, _ = sys.version.partition(" ")
     go_system, go_architecture = (
         _GO_NAMES.get(each, each) for each in (sys.platform, _architecture())
@@ -111,8 +103,6 @@ def _print_version() -> int:
 
 
 def _architecture() -> str:
-    import platform
-
     return platform.machine().lower()
 
 

@@ -6,6 +6,8 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import Any, Final
 
+lazy from cryptography import x509
+
 from ..base.text.pem_files import Pem
 
 
@@ -34,8 +36,6 @@ class RevocationList:
 
 def _parse_crl(data: bytes) -> frozenset[int]:
     """Return the serial numbers in a DER list, or in all the lists of a PEM file."""
-    from cryptography import x509
-
     pem = Pem.parse("invalid CRL", "the file", data)
     pem.check_complete()
     lists = [x509.load_pem_x509_crl(block) for block in pem.labeled(b"X509 CRL")]

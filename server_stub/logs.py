@@ -8,6 +8,8 @@ from datetime import UTC, datetime
 from logging.handlers import RotatingFileHandler
 from typing import Any, Final
 
+lazy import structlog
+
 from ..base.text.escaping import escape_line, escape_message
 
 _LEVELS: Final = {
@@ -94,7 +96,6 @@ def _handler(output: str, file_bytes: int, backups: int) -> logging.Handler:
 
 def _console_formatter() -> logging.Formatter:
     """Build the human-readable formatter. Only this format imports structlog."""
-    import structlog
 
     def add_fields(_logger: Any, _method: str, event: Any) -> Any:
         event["ts"] = _timestamp(event["_record"])

@@ -7,15 +7,17 @@ import ssl
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
+
+lazy from cryptography import x509
+lazy from cryptography.hazmat.primitives import hashes, serialization
+lazy from cryptography.hazmat.primitives.asymmetric import ec
+lazy from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
+lazy from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from ..base.files import write_atomically
 
-if TYPE_CHECKING:
-    from cryptography import x509
-    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
-
-    _Identity = tuple[x509.Certificate, EllipticCurvePrivateKey]
+type _Identity = tuple[x509.Certificate, EllipticCurvePrivateKey]
 
 log = logging.getLogger(__name__)
 
@@ -55,8 +57,6 @@ def generate_chain() -> tuple[bytes, bytes, bytes]:
 
 def _is_valid(certificate_file: Path, key_file: Path) -> bool:
     """Return whether the files hold an unexpired certificate and its key."""
-    from cryptography import x509
-
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate_file, key_file)
         certificate = x509.load_pem_x509_certificate(certificate_file.read_bytes())
@@ -72,11 +72,6 @@ def _generate(hosts: Iterable[str], years: int) -> tuple[bytes, bytes]:
 
 def _issue(hosts: Iterable[str], years: int, issuer: _Identity | None = None) -> _Identity:
     """Create a key and its certificate. Without an issuer, the certificate is its own CA."""
-    from cryptography import x509
-    from cryptography.hazmat.primitives import hashes
-    from cryptography.hazmat.primitives.asymmetric import ec
-    from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
-
     key = ec.generate_private_key(ec.SECP256R1())
     is_ca = issuer is None
     # There is no common name, because etcd would take it for the name of a user.
@@ -111,8 +106,6 @@ def _issue(hosts: Iterable[str], years: int, issuer: _Identity | None = None) ->
 
 
 def _to_pem(identity: _Identity) -> tuple[bytes, bytes]:
-    from cryptography.hazmat.primitives import serialization
-
     certificate, key = identity
     return certificate.public_bytes(serialization.Encoding.PEM), key.private_bytes(
         serialization.Encoding.PEM,
@@ -123,8 +116,6 @@ def _to_pem(identity: _Identity) -> tuple[bytes, bytes]:
 
 def _key_usage(is_ca: bool) -> x509.KeyUsage:
     """Build the key usage. Clients trust a CA only if it includes certificate signing."""
-    from cryptography import x509
-
     return x509.KeyUsage(
         digital_signature=True,
         key_cert_sign=is_ca,
@@ -139,8 +130,6 @@ def _key_usage(is_ca: bool) -> x509.KeyUsage:
 
 
 def _general_name(host: str) -> x509.GeneralName:
-    from cryptography import x509
-
     try:
         return x509.IPAddress(ipaddress.ip_address(host))
     except ValueError:

@@ -6,6 +6,7 @@ from math import isfinite
 from typing import Any, Final, get_args
 
 from ..api import MonotonicReads
+lazy from ...base.text.go_syntax import option_seconds
 
 # Latency
 
@@ -213,8 +214,6 @@ def _parsed(name: str, value: Any) -> Any:
     """Convert a duration that is written as text to seconds. Raises ValueError."""
     if name in _NOT_DURATIONS or not isinstance(value, str):
         return value
-    from ...base.text.go_syntax import option_seconds
-
     return option_seconds(name, value)
 
 

@@ -8,13 +8,10 @@ import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 from zlib import crc32
 
 from ..loadgen.stats import Call
-
-if TYPE_CHECKING:
-    from ...client.results import KeyValue
+lazy from ...client.results import KeyValue
 
 PUT, GET, SERIALIZABLE_GET = "put", "get", "serializable get"
 

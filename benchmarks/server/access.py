@@ -18,6 +18,7 @@ from dataclasses import asdict, dataclass
 from itertools import cycle
 
 import psutil  # type: ignore[import-untyped]
+lazy import grpc
 
 from benchmarks.client.throughput.turn import rotated
 from benchmarks.client.throughput.wire import UnexpectedResponse, take_turn
@@ -120,8 +121,6 @@ def routes(stack: ExitStack) -> Iterator[Route]:
 
 def create_user_token(member: LocalMember) -> str:
     """Enable authentication and return the token of a user who may access the benchmark keys."""
-    import grpc
-
     with Client(member.endpoint) as etcd:
         etcd.auth.add_user("root", ROOT_PASSWORD)
         etcd.auth.grant_role("root", "root")

@@ -22,6 +22,9 @@ import grpc
 from benchmarks.support import pages, report
 from benchmarks.support.real_etcd import etcd_binary
 from etcd_pinwheel.benchmarks.reporting.tables import Table
+lazy from etcd_pinwheel.protos.etcdserverpb import PutRequest
+lazy from etcd_pinwheel.protos.rpcs import KV_PUT
+lazy from etcd_pinwheel.server_stub.local import LocalCluster
 
 SIZE = 3
 KINDS: Mapping[str, Mapping[str, Any]] = {
@@ -39,12 +42,7 @@ PUT_SECONDS = 20.0
 
 def start_once(kind: str) -> dict[str, float]:
     """Start a cluster and put a key; return how long each step took, in seconds."""
-    from etcd_pinwheel.protos.etcdserverpb import PutRequest
-    from etcd_pinwheel.protos.rpcs import KV_PUT
-
     began, cpu = time.perf_counter(), cpu_seconds()
-    from etcd_pinwheel.server_stub.local import LocalCluster
-
     with LocalCluster(size=SIZE, **KINDS[kind]) as cluster:
         ready = time.perf_counter()
         with grpc.insecure_channel(cluster.endpoints[0]) as channel:

@@ -4,6 +4,7 @@ import os
 import signal
 import sys
 from contextlib import suppress
+lazy import subprocess
 
 assert sys.platform != "win32"
 
@@ -134,8 +135,6 @@ def _read_stat(pid: int) -> Process | None:
 
 
 def _ps(*arguments: str) -> bytes:
-    import subprocess
-
     try:  # in its own session, which Ctrl-C does not reach
         return subprocess.run(
             ["/bin/ps", *arguments],

@@ -2,6 +2,8 @@
 
 import click
 
+lazy from ...server_stub.__main__ import main
+
 
 @click.command(
     short_help="Run the bundled server, which accepts etcd's flags.",
@@ -10,6 +12,4 @@ import click
 @click.argument("flags", nargs=-1, type=click.UNPROCESSED)
 def serve(flags: tuple[str, ...]) -> int:
     """Run the bundled server. It accepts etcd's flags, which 'pinwheel serve --help' lists."""
-    from ...server_stub.__main__ import main
-
     return main(flags)

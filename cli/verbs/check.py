@@ -21,6 +21,10 @@ from ..output.quoting import quoted
 from ..session import Session, with_session
 from .defrag import defragment_members
 from .each_member import Members
+lazy from ..load.memory import resident_bytes
+lazy from ..load.processes import write_in_processes
+lazy from ..load.verdict import Result, error_lines, judge
+lazy from ..load.writers import Task
 
 WRITES_PER_SECOND_PER_PROCESS: Final = 2_000
 PERF_CLEANUP_TIMEOUT_SECONDS: Final = 30.0
@@ -96,10 +100,6 @@ def perf(
     0.5s, or the standard deviation of the latency exceeds 0.1s. Exits with 6 if the result is
     inconclusive because this client was the bottleneck.
     """
-    from ..load.processes import write_in_processes
-    from ..load.verdict import Result, judge
-    from ..load.writers import Task
-
     if duration <= 0:
         raise BadArguments("--duration must be greater than zero, such as 60s")
     workload = workloads.PERF[_parse_load(load)]
@@ -147,10 +147,6 @@ def datascale(
     Writes 10,000 (s), 100,000 (m), 1 million (l) or 3 million (xl) keys, depending on --load, and
     prints how much the resident memory of the first endpoint has grown.
     """
-    from ..load.processes import write_in_processes
-    from ..load.verdict import error_lines
-    from ..load.writers import Task
-
     size = _parse_load(load)
     workload = workloads.DATASCALE[size]
     pair_bytes = workloads.DATASCALE_KEY_BYTES + workloads.DATASCALE_VALUE_BYTES
@@ -196,8 +192,6 @@ def _parse_load(name: str) -> str:
 
 
 def _resident_bytes(session: Session, when: str) -> float:
-    from ..load.memory import resident_bytes
-
     endpoints = session.config.endpoints or session.etcd.sync_endpoints()
     found = resident_bytes(session.config, endpoints[0])
     if found is None:

@@ -14,6 +14,7 @@ from ..flags import FILE, Verb
 from ..output.amounts import size
 from ..session import Session, with_session
 from .each_member import Members
+lazy from .server_files import defragment
 
 DEFAULT_TIMEOUT_SECONDS = 60.0
 """The timeout per member. A large database takes longer than the usual command timeout."""
@@ -39,8 +40,6 @@ def defrag(session: Session, words: tuple[str, ...], cluster: bool, data_dir: st
     member. --cluster does not move the leader.
     """
     if data_dir is not None:
-        from .server_files import defragment
-
         before, after = defragment(Path(data_dir))
         text = f"Finished defragmenting {data_dir}: {size(before)} -> {size(after)}"
         session.out.text(text)

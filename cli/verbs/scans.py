@@ -11,6 +11,7 @@ from ...protos.rpcs import KV_RANGE, KV_RANGE_STREAM
 from ..exits import Failure
 from ..output.progress import Progress
 from ..session import Session
+lazy from ...client.streams.scan import Scan
 
 PAGE_KEYS: Final = 10_000
 """A range with up to this many keys takes one request, and shows no progress."""
@@ -27,8 +28,6 @@ def read_range(session: Session, request: RangeRequest) -> RangeResponse:
 
 
 def _read_pages(session: Session, request: RangeRequest) -> RangeResponse:
-    from ...client.streams.scan import Scan
-
     first, merged = copy(request), RangeResponse()
     first.limit = PAGE_KEYS
     with Progress() as progress:

@@ -5,14 +5,11 @@ These need the ``server`` extra, so each function imports its dependencies lazil
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from ...base.text.escaping import shell_word
 from ..exits import BadArguments, Failure
 from ..server_code import server_code
-
-if TYPE_CHECKING:
-    from ...server_stub.storage.snapshot_status import SnapshotStatus
+lazy from ...server_stub.storage.snapshot_status import SnapshotStatus
 
 
 def status_of(path: Path) -> SnapshotStatus:

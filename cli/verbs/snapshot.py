@@ -14,6 +14,8 @@ from ..output.listing import show
 from ..output.progress import Progress
 from ..session import Session, with_session
 from .arguments import check_count
+lazy from .server_files import restore as restore_files
+lazy from .server_files import status_of
 
 
 @click.group(cls=Verbs)
@@ -64,8 +66,6 @@ def status(session: Session, words: tuple[str, ...]) -> None:
     checksum, it is verified first.
     """
     check_count(words, 1, 1, "snapshot status requires exactly one argument")
-    from .server_files import status_of
-
     info = status_of(Path(words[0]))
     is_before_3_6 = not session.out.since("3.6")
     keys = info.rows if is_before_3_6 else info.keys
@@ -146,8 +146,6 @@ def restore(words: tuple[str, ...], **params: str | bool | None) -> None:
       pinwheel serve --data-dir restored.etcd
     """
     check_count(words, 1, 1, "snapshot restore requires exactly one argument")
-    from .server_files import restore as restore_files
-
     flags = [
         f"--{name.replace('_', '-')}={str(value).lower() if value is True else value}"
         for name, value in params.items()

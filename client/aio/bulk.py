@@ -7,8 +7,10 @@ from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
-from . import lazy_kv
 from .drivers.core import AsyncCore
+lazy from ..bulk_results import DeleteManyResult, GetManyResult, PutManyResult
+lazy from ..operations.bulk import DeleteMany, GetMany, PutMany
+lazy from .bulk_runner import run
 
 DEFAULT_CONCURRENCY: Final = 8
 
@@ -26,7 +28,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
         timeout: Duration | None = None,
-    ) -> lazy_kv.GetManyResult:
+    ) -> GetManyResult:
         """Read any number of keys at one revision.
 
         Example::
@@ -59,9 +61,6 @@ class AsyncBulk(Configurable[AsyncCore]):
             ReplyTooLarge: The response for a single key exceeds ``max_receive_bytes``.
             TimedOut: A request for a single key timed out. Larger batches are split and retried.
         """
-        from ..operations.bulk import GetMany
-        from .bulk_runner import run
-
         core, max_receive_bytes = self._core, None
         if core.caller.receive_limited:
             max_receive_bytes = core.runtime.endpoint_set.current_config().max_receive_bytes
@@ -90,7 +89,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.PutManyResult: ...
+    ) -> PutManyResult: ...
     @overload
     async def put_many[Key: KeyLike](  # pyright: ignore[reportOverlappingOverload]
         self,
@@ -103,7 +102,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.PutManyResult: ...
+    ) -> PutManyResult: ...
     @overload
     async def put_many(
         self,
@@ -116,7 +115,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.PutManyResult: ...
+    ) -> PutManyResult: ...
     async def put_many(
         self,
         items: Mapping[Any, KeyLike]
@@ -130,7 +129,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.PutManyResult:
+    ) -> PutManyResult:
         """Write any number of keys. Each batch is atomic, but the whole operation is not.
 
         If a key is repeated, its last value wins. If the call is interrupted or canceled, the
@@ -166,9 +165,6 @@ class AsyncBulk(Configurable[AsyncCore]):
             BulkWriteError: A batch, the iterator or ``progress`` failed. The error lists the keys
                 that were written, were not, or may have been.
         """
-        from ..operations.bulk import PutMany
-        from .bulk_runner import run
-
         core = self._core
         bulk = PutMany(
             core.caller,
@@ -191,7 +187,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.DeleteManyResult:
+    ) -> DeleteManyResult:
         """Delete any number of keys. Each batch is atomic, but the whole operation is not.
 
         Deleting a missing key is not an error. If the call is interrupted or canceled, the
@@ -220,9 +216,6 @@ class AsyncBulk(Configurable[AsyncCore]):
             BulkWriteError: A batch, the iterator or ``progress`` failed. The error lists the keys
                 that were deleted, were not, or may have been.
         """
-        from ..operations.bulk import DeleteMany
-        from .bulk_runner import run
-
         core = self._core
         bulk = DeleteMany(
             core.caller,

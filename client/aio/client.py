@@ -27,11 +27,20 @@ from ..runtime import forks
 from ..runtime.async_signals import close_on_signal
 from ..runtime.async_waiting import cleanup, closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
-from . import lazy
 from .drivers.core import AsyncCore
 from .drivers.runtime import AsyncRuntime
-from .namespace import AsyncNamespace
+from .namespace import AsyncNamespace, load_unary_recipes
 from .release import CloseCall, ReleaseAll, Term, wait_for_terms
+lazy from ..recipes.mirroring.progress import MirrorProgress
+lazy from ..redirection import redirect
+lazy from .auth import AsyncAuth
+lazy from .drivers.server_stream import responses
+lazy from .lease import AsyncLeases
+lazy from .maintenance import AsyncMaintenance
+lazy from .members import AsyncMembers
+lazy from .recipe_core import core_of
+lazy from .recipes.mirror_maker import AsyncMirrorMaker, new_mirror_maker
+lazy from .recipes.mirror_stop import stop_mirror
 
 
 class AsyncClient(AsyncNamespace):
@@ -77,36 +86,34 @@ class AsyncClient(AsyncNamespace):
         self.config = resolved.config
         """The client's settings. A view shows those of its client."""
         if active := active_isolation():
-            from ..redirection import redirect
-
             self.config = redirect(self.config, active)
         with resolved.citing():
             core, prefix = AsyncCore.of(with_full_paths(self.config)), self.config.namespace
-        core.shared.client, core.shared.load_unary = weakref.ref(self), lazy.load_unary
+        core.shared.client, core.shared.load_unary = weakref.ref(self), _load_unary
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
         isolation.clients.add(self)
         environment.current().retain(self)
 
     @cached_property
-    def leases(self) -> lazy.AsyncLeases:
+    def leases(self) -> AsyncLeases:
         """Lease calls by ID: grant, revoke, time to live and keep-alive."""
-        return lazy.AsyncLeases(self._core)
+        return AsyncLeases(self._core)
 
     @cached_property
-    def members(self) -> lazy.AsyncMembers:
+    def members(self) -> AsyncMembers:
         """Cluster membership."""
-        return lazy.AsyncMembers(self._core)
+        return AsyncMembers(self._core)
 
     @cached_property
-    def auth(self) -> lazy.AsyncAuth:
+    def auth(self) -> AsyncAuth:
         """Users, roles and permissions."""
-        return lazy.AsyncAuth(self._core)
+        return AsyncAuth(self._core)
 
     @cached_property
-    def maintenance(self) -> lazy.AsyncMaintenance:
+    def maintenance(self) -> AsyncMaintenance:
         """Status, hashes, alarms, snapshots and downgrades."""
-        return lazy.AsyncMaintenance(self._core)
+        return AsyncMaintenance(self._core)
 
     def _copy(self) -> Self:
         view = super()._copy()
@@ -126,7 +133,7 @@ class AsyncClient(AsyncNamespace):
         runtime.discard_connections()
         fresh = core.duplicate(runtime.endpoint_set.current_config())
         fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
-        fresh.shared.client, fresh.shared.load_unary = core.shared.client, lazy.load_unary
+        fresh.shared.client, fresh.shared.load_unary = core.shared.client, _load_unary
         for part in list(core.parts):
             part._rebind(fresh)
 
@@ -238,8 +245,6 @@ class AsyncClient(AsyncNamespace):
             InvalidArgument: The RPC is unary, or the request has the wrong type.
             CallError: The stream failed. The iterator raises it.
         """
-        from .drivers.server_stream import responses
-
         raw.check_request(self._caller, rpc, request, streaming=True)
         if (prefix := self._caller.key_prefix) is None:
             return responses(self._core, rpc, request, endpoint, timeout, lambda response: response)
@@ -309,7 +314,7 @@ class AsyncClient(AsyncNamespace):
         merge: bool = False,
         start_revision: int = 0,
         max_txn_ops: int = 128,
-    ) -> lazy.AsyncMirrorMaker:
+    ) -> AsyncMirrorMaker:
         """Return a mirror that copies this cluster's keys to another. ``async with`` starts it.
 
         Each revision becomes one revision of the destination, in order. The mirror stores its
@@ -338,8 +343,8 @@ class AsyncClient(AsyncNamespace):
         if not isinstance(destination, AsyncClient):
             wanted = type(self).__name__
             raise InvalidArgument(f"destination must be another {wanted}; got {destination!r}")
-        return lazy.new_mirror_maker(
-            lazy.core_of(self),
+        return new_mirror_maker(
+            core_of(self),
             destination,
             prefix,
             dest_prefix,
@@ -351,7 +356,7 @@ class AsyncClient(AsyncNamespace):
 
     async def stop_mirror(
         self, dest_prefix: KeyLike = "", *, timeout: Duration | None = None
-    ) -> lazy.MirrorProgress | None:
+    ) -> MirrorProgress | None:
         """Permanently stop the mirror into this cluster, wherever it runs.
 
         Call it before this cluster takes over. The mirror can then never write here again.
@@ -363,7 +368,7 @@ class AsyncClient(AsyncNamespace):
         Returns:
             How far the mirror got, or None if there is no such mirror.
         """
-        return await lazy.stop_mirror(self, dest_prefix, timeout)
+        return await stop_mirror(self, dest_prefix, timeout)
 
     @closes
     @cleanup
@@ -491,3 +496,9 @@ class AsyncClient(AsyncNamespace):
 
 
 _clients = forks.reset_in_child(AsyncClient._reset_after_fork)
+
+
+def _load_unary() -> None:
+    """Resolve the lazy imports of unary calls, because a finalizer cannot during shutdown."""
+    _ = AsyncAuth, AsyncLeases, AsyncMaintenance, AsyncMembers, stop_mirror
+    load_unary_recipes()

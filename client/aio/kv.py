@@ -12,9 +12,13 @@ from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
-from . import lazy_kv
 from .bulk import AsyncBulk
 from .conditional import AsyncConditionalWrites
+lazy from ..streams import scan
+lazy from ..streams.lease import lease
+lazy from ..streams.watch import WatchFilter, watch
+lazy from .lease import AsyncLease
+lazy from .watch import AsyncWatch
 
 
 @dataclass(frozen=True, slots=True)
@@ -283,8 +287,6 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
             FutureRevision: ``revision`` does not exist yet. Only the first page raises this.
             CallError: A request failed, or the server delivered fewer keys than it counted.
         """
-        from ..streams import scan
-
         return self._core.iterate(
             scan.pages,
             key,
@@ -460,7 +462,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         from_key: bool = False,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[lazy_kv.WatchFilter | str] = (),
+        filters: Iterable[WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -469,7 +471,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
         max_outage: Duration | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.AsyncWatch:
+    ) -> AsyncWatch:
         """Watch a key or a range of keys for changes.
 
         Example::
@@ -517,8 +519,6 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         Raises:
             Refused: ``key`` is empty and neither ``prefix`` nor ``from_key`` is set.
         """
-        from ..streams.watch import watch
-
         core = self._core
         options = watch(
             core.caller,
@@ -538,7 +538,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
             max_outage=max_outage,
             timeout=timeout,
         )
-        return lazy_kv.AsyncWatch(core, options)
+        return AsyncWatch(core, options)
 
     def watch_prefix(
         self,
@@ -546,7 +546,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         *,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[lazy_kv.WatchFilter | str] = (),
+        filters: Iterable[WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -555,7 +555,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
         max_outage: Duration | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.AsyncWatch:
+    ) -> AsyncWatch:
         """Watch all keys that start with a prefix, like :meth:`watch` with ``prefix=True``.
 
         Args:
@@ -598,7 +598,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
         timeout: Duration | None = None,
-    ) -> lazy_kv.AsyncLease:
+    ) -> AsyncLease:
         """Create a lease that is kept alive in the background.
 
         Entering the ``async with`` block grants the lease. Leaving the block revokes the lease,
@@ -622,7 +622,5 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         Raises:
             InvalidArgument: ``ttl`` is not a whole number of seconds from 1 to 9,000,000,000.
         """
-        from ..streams.lease import lease
-
         core = self._core
-        return lazy_kv.AsyncLease(core, lease(core.caller, ttl, id=id, timeout=timeout))
+        return AsyncLease(core, lease(core.caller, ttl, id=id, timeout=timeout))

@@ -9,8 +9,31 @@ from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes
 from ..recipes.configuration.values import DEFAULT_ENV, Section
-from . import lazy
 from .kv import AsyncKV
+lazy from ..operations.stm import Isolation
+lazy from ..recipes.discovery.layouts import Layout
+lazy from ..recipes.mirroring.decoding import As
+lazy from ..recipes.periods import Every
+lazy from .election import AsyncElection
+lazy from .lease import AsyncLease
+lazy from .lock import AsyncLeadership, AsyncLock, new_lock
+lazy from .recipe_core import core_of
+lazy from .recipes.barrier import AsyncBarrier, AsyncDoubleBarrier, new_double_barrier
+lazy from .recipes.job_queue import AsyncJobQueue
+lazy from .recipes.mirror import AsyncMirror, new_mirror
+lazy from .recipes.once import once
+lazy from .recipes.party import AsyncParty, new_party
+lazy from .recipes.registration import AsyncRegistration, new_registration
+lazy from .recipes.releases import AsyncReleases, new_releases
+lazy from .recipes.services import AsyncServices, new_services
+lazy from .recipes.settings import AsyncLiveSettings, SettingsArguments, new_settings
+lazy from .recipes.transaction import (
+    AsyncSharedCounter,
+    AsyncTransaction,
+    new_counter,
+    transact,
+    update,
+)
 
 
 class AsyncNamespace(AsyncKV):
@@ -37,9 +60,9 @@ class AsyncNamespace(AsyncKV):
 
     async def transact[T](
         self,
-        function: Callable[[lazy.AsyncTransaction], Awaitable[T]],
+        function: Callable[[AsyncTransaction], Awaitable[T]],
         *,
-        isolation: lazy.Isolation = "serializable_snapshot",
+        isolation: Isolation = "serializable_snapshot",
         retry: Retry = "exactly_once",
         timeout: Duration | None = None,
     ) -> T:
@@ -60,7 +83,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
-        return await lazy.transact(self, function, isolation, retry, timeout)
+        return await transact(self, function, isolation, retry, timeout)
 
     async def update[New: KeyLike | None](
         self,
@@ -91,9 +114,9 @@ class AsyncNamespace(AsyncKV):
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return await lazy.update(self, key, function, lease, retry, timeout, ttl)
+        return await update(self, key, function, lease, retry, timeout, ttl)
 
-    def counter(self, name: KeyLike, *, ttl: Ttl | None = None) -> lazy.AsyncSharedCounter:
+    def counter(self, name: KeyLike, *, ttl: Ttl | None = None) -> AsyncSharedCounter:
         """Create a handle for a distributed atomic counter.
 
         Args:
@@ -104,13 +127,13 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A counter with ``add()`` and ``value()``.
         """
-        return lazy.new_counter(lazy.core_of(self), name, ttl)
+        return new_counter(core_of(self), name, ttl)
 
     @overload
-    def mirror(self, prefix: KeyLike) -> lazy.AsyncMirror[bytes]: ...
+    def mirror(self, prefix: KeyLike) -> AsyncMirror[bytes]: ...
     @overload
-    def mirror[V](self, prefix: KeyLike, values: lazy.As[V]) -> lazy.AsyncMirror[V]: ...
-    def mirror(self, prefix: KeyLike, values: Any = bytes) -> lazy.AsyncMirror[Any]:
+    def mirror[V](self, prefix: KeyLike, values: As[V]) -> AsyncMirror[V]: ...
+    def mirror(self, prefix: KeyLike, values: Any = bytes) -> AsyncMirror[Any]:
         """Create a watch cache: a mapping of the keys under a prefix that stays up to date.
 
         Args:
@@ -121,7 +144,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A cache that loads the keys on entering ``async with``.
         """
-        return lazy.new_mirror(lazy.core_of(self), prefix, values)
+        return new_mirror(core_of(self), prefix, values)
 
     def register(
         self,
@@ -136,8 +159,8 @@ class AsyncNamespace(AsyncKV):
         check: Callable[[], object] | None = None,
         check_interval: Duration = 5.0,
         drain: Duration = 1.0,
-        layout: lazy.Layout | None = None,
-    ) -> lazy.AsyncRegistration:
+        layout: Layout | None = None,
+    ) -> AsyncRegistration:
         """Register this process as an instance of a service.
 
         Args:
@@ -157,8 +180,8 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A registration that takes effect on entering ``async with``.
         """
-        return lazy.new_registration(
-            lazy.core_of(self),
+        return new_registration(
+            core_of(self),
             service,
             address,
             metadata=metadata,
@@ -178,9 +201,9 @@ class AsyncNamespace(AsyncKV):
         *,
         protected_share: float = 0.5,
         grace: Duration = 30.0,
-        layout: lazy.Layout | None = None,
+        layout: Layout | None = None,
         cache_file: PathLike | None = None,
-    ) -> lazy.AsyncServices:
+    ) -> AsyncServices:
         """Discover the live instances of a service.
 
         Args:
@@ -199,18 +222,16 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: An argument is invalid.
         """
-        return lazy.new_services(
-            lazy.core_of(self), service, protected_share, grace, layout, cache_file
-        )
+        return new_services(core_of(self), service, protected_share, grace, layout, cache_file)
 
     @overload
     def settings(
-        self, app: str, **options: Unpack[lazy.SettingsArguments]
-    ) -> lazy.AsyncLiveSettings[Section]: ...
+        self, app: str, **options: Unpack[SettingsArguments]
+    ) -> AsyncLiveSettings[Section]: ...
     @overload
     def settings[M](
-        self, app: str, model: type[M], **options: Unpack[lazy.SettingsArguments]
-    ) -> lazy.AsyncLiveSettings[M]: ...
+        self, app: str, model: type[M], **options: Unpack[SettingsArguments]
+    ) -> AsyncLiveSettings[M]: ...
     def settings(
         self,
         app: str,
@@ -227,7 +248,7 @@ class AsyncNamespace(AsyncKV):
         report: bool = True,
         require_env: bool = False,
         start_on_last_valid: bool = False,
-    ) -> lazy.AsyncLiveSettings[Any]:
+    ) -> AsyncLiveSettings[Any]:
         """Load an application's dynamic configuration and keep it up to date.
 
         Args:
@@ -256,8 +277,8 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: An argument is invalid.
         """
-        return lazy.new_settings(
-            lazy.core_of(self),
+        return new_settings(
+            core_of(self),
             app,
             model,
             env=env,
@@ -281,7 +302,7 @@ class AsyncNamespace(AsyncKV):
         env: str = DEFAULT_ENV,
         inherits: str | Iterable[str] = (),
         defaults: Mapping[str, Any] | PathLike | None = None,
-    ) -> lazy.AsyncReleases:
+    ) -> AsyncReleases:
         """Create a handle to publish, inspect and roll back an application's settings.
 
         Args:
@@ -295,9 +316,9 @@ class AsyncNamespace(AsyncKV):
         Returns:
             The release history, with methods such as ``publish()`` and ``history()``.
         """
-        return lazy.new_releases(lazy.core_of(self), app, model, env, inherits, defaults)
+        return new_releases(core_of(self), app, model, env, inherits, defaults)
 
-    def election(self, name: KeyLike) -> lazy.AsyncElection:
+    def election(self, name: KeyLike) -> AsyncElection:
         """Create a handle for a leader election, compatible with clientv3 and etcdctl.
 
         Args:
@@ -306,14 +327,14 @@ class AsyncNamespace(AsyncKV):
         Returns:
             An election with ``campaign()``, ``leader()`` and ``observe()``.
         """
-        return lazy.AsyncElection(lazy.core_of(self), name)
+        return AsyncElection(core_of(self), name)
 
     async def once(
         self,
         name: KeyLike,
-        work: Callable[[lazy.AsyncLeadership], Awaitable[object]],
+        work: Callable[[AsyncLeadership], Awaitable[object]],
         *,
-        every: lazy.Every = "day",
+        every: Every = "day",
         period: str | None = None,
         ttl: Ttl = 60,
     ) -> bool:
@@ -336,18 +357,18 @@ class AsyncNamespace(AsyncKV):
         Returns:
             True if this call completed the work, False if it was already done for this period.
         """
-        return await lazy.once(lazy.core_of(self), name, work, every, period, ttl)
+        return await once(core_of(self), name, work, every, period, ttl)
 
     def lock(
         self,
         name: KeyLike,
         *,
         ttl: Ttl | None = None,
-        lease: lazy.AsyncLease | None = None,
+        lease: AsyncLease | None = None,
         timeout: Duration | None = None,
         shared: bool = False,
         value: KeyLike | None = None,
-    ) -> lazy.AsyncLock:
+    ) -> AsyncLock:
         """Create a fair (FIFO) distributed lock, compatible with clientv3 and etcdctl.
 
         Args:
@@ -366,7 +387,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(lazy.core_of(self), name, value, ttl, lease, timeout, shared=shared)
+        return new_lock(core_of(self), name, value, ttl, lease, timeout, shared=shared)
 
     def semaphore(
         self,
@@ -374,10 +395,10 @@ class AsyncNamespace(AsyncKV):
         limit: int,
         *,
         ttl: Ttl | None = None,
-        lease: lazy.AsyncLease | None = None,
+        lease: AsyncLease | None = None,
         timeout: Duration | None = None,
         value: KeyLike | None = None,
-    ) -> lazy.AsyncLock:
+    ) -> AsyncLock:
         """Create a distributed semaphore: a lock that several clients can hold at once.
 
         Args:
@@ -395,9 +416,9 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(lazy.core_of(self), name, value, ttl, lease, timeout, limit=limit)
+        return new_lock(core_of(self), name, value, ttl, lease, timeout, limit=limit)
 
-    def barrier(self, name: KeyLike) -> lazy.AsyncBarrier:
+    def barrier(self, name: KeyLike) -> AsyncBarrier:
         """Create a handle for a distributed barrier.
 
         Args:
@@ -406,11 +427,11 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A barrier with ``hold()``, ``release()`` and ``wait()``.
         """
-        return lazy.AsyncBarrier(lazy.core_of(self), name)
+        return AsyncBarrier(core_of(self), name)
 
     def double_barrier(
         self, name: KeyLike, count: int, *, ttl: Ttl = 10, timeout: Duration | None = None
-    ) -> lazy.AsyncDoubleBarrier:
+    ) -> AsyncDoubleBarrier:
         """Create a barrier that several clients enter together and leave together.
 
         Args:
@@ -422,7 +443,7 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A barrier for use in ``async with``.
         """
-        return lazy.new_double_barrier(lazy.core_of(self), name, count, ttl, timeout)
+        return new_double_barrier(core_of(self), name, count, ttl, timeout)
 
     def queue(
         self,
@@ -430,7 +451,7 @@ class AsyncNamespace(AsyncKV):
         *,
         max_attempts: int | None = None,
         retry_delay: Duration | Callable[[int], Duration] = 0,
-    ) -> lazy.AsyncJobQueue:
+    ) -> AsyncJobQueue:
         """Create a handle for a distributed job queue.
 
         The retry options are not stored in etcd, so pass the same values in every worker.
@@ -447,9 +468,9 @@ class AsyncNamespace(AsyncKV):
         Raises:
             InvalidArgument: ``name`` is empty, or a retry option is out of range.
         """
-        return lazy.AsyncJobQueue(lazy.core_of(self), name, max_attempts, retry_delay)
+        return AsyncJobQueue(core_of(self), name, max_attempts, retry_delay)
 
-    def party(self, name: KeyLike, value: str | None = None, *, ttl: Ttl = 10) -> lazy.AsyncParty:
+    def party(self, name: KeyLike, value: str | None = None, *, ttl: Ttl = 10) -> AsyncParty:
         """Join a group and track its members.
 
         Args:
@@ -460,4 +481,9 @@ class AsyncNamespace(AsyncKV):
         Returns:
             A party that joins on entering ``async with``.
         """
-        return lazy.new_party(lazy.core_of(self), name, value, ttl)
+        return new_party(core_of(self), name, value, ttl)
+
+
+def load_unary_recipes() -> None:
+    """Resolve the lazy imports of the recipes that a finalizer may call during shutdown."""
+    _ = core_of, new_counter, transact, update

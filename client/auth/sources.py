@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, Final, TypeAlias
 
+from ...base.text.text_files import UndecodableText, decode_text
 from ...protos.errors import INVALID_AUTH_TOKEN, Code
 from ..arguments import TOKEN_FORMAT, bare_token, is_text, is_token
 from ..endpoints import PathLike
@@ -106,7 +107,6 @@ Source: TypeAlias = Password | PreissuedToken
 
 def password_file_reader(path: PathLike) -> Callable[[], str]:
     """Return a function that reads a file's only line. Its ConfigError never quotes the file."""
-    from ...base.text.text_files import UndecodableText, decode_text
 
     def invalid(problem: str) -> ConfigError:
         return ConfigError("password_file", f"{os.fspath(path)} {problem}")

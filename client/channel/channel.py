@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from ...balancers import api
 from ...balancers.adapter import (
@@ -40,11 +40,10 @@ from .pool import Pool
 from .reconnect_backoff import ReconnectBackoff
 from .state_changes import StateChanges, cause_of, describe_outcome, has_changed
 from .subchannel import Runtime, State, Subchannel, streams_on
-
-if TYPE_CHECKING:
-    from ...balancers.health_aware.picker import Picker
-    from ..auth.login import Login
-    from ..auth.sources import Source
+lazy from ...balancers.health_aware.picker import Picker
+lazy from ..auth import login
+lazy from ..auth.login import Login
+lazy from ..auth.sources import Source
 
 
 class Channel:
@@ -90,8 +89,6 @@ class Channel:
         self._changes = StateChanges(dispatcher.logs, clock, on_ejection)
         self.login: Login | None = None
         if credentials is not None:
-            from ..auth import login
-
             self.login = login.Login(
                 credentials, dispatcher, budget, is_patient=patience.for_logins
             )

@@ -15,6 +15,8 @@ from ...base.text.text_files import UndecodableText, decode_text, paste_hint, re
 from ..errors import ConfigError
 from ..formats.suffixes import format_of
 from ..paths import full_path
+lazy from ..formats.json_file import read_json
+lazy from ..formats.yaml_file import read_yaml
 
 _SYNTAXES: Final = {"yaml": "YAML", "json": "JSON", "jsonc": "JSON"}
 _OTHER_SUFFIX: Final = "; for YAML or JSON, the name must end in .yaml or .json"
@@ -111,14 +113,10 @@ def _document(name: str, text: str, syntax: str, document: object) -> Document:
 
 
 def _parse_json(text: str) -> Any:
-    from ..formats.json_file import read_json
-
     return read_json(text)
 
 
 def _parse_yaml(text: str) -> Any:
-    from ..formats.yaml_file import read_yaml
-
     # The warnings are about scalars that YAML 1.1 reads differently, which the schema checks anyway
     documents = [each for each in read_yaml(text)[0] if each is not None]
     if len(documents) > 1:

@@ -14,6 +14,7 @@ from ..errors import ConfigError
 from .documents import load_document
 from .schema import NAMES, POLICY_TABLES, check_table
 from .source import Source
+lazy from .suggestions import unknown_setting
 
 _TABLE: Final = "etcd_pinwheel"
 _TOOL_TABLES: Final = (_TABLE, "etcd-pinwheel")
@@ -44,8 +45,6 @@ def read_file(path: PathLike) -> Source:
 
     for key in settings:
         if key not in _KEYS:
-            from .suggestions import unknown_setting
-
             raise unknown_setting(key, settings, (*_KEYS, _TABLE), name, line_of(key))
     problem = (
         f"is at the top level of {name}, but the client's settings are in [{title}]; move it "

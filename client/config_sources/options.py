@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from typing import Any
+lazy from difflib import get_close_matches
 
 from ...base import environment
 from ..balancing import BUILT_IN, BalancingPolicy, policy_of
@@ -76,8 +77,6 @@ def _policy_table(policy: str | BalancingPolicy, tables: Any) -> dict[str, Any]:
 
 def _check_spelling(name: str) -> None:
     """Reject a misspelled built-in policy. Any other name may be a policy installed elsewhere."""
-    from difflib import get_close_matches
-
     if ":" not in name and (meant := get_close_matches(name.lower(), BUILT_IN, 1, 0.85)):
         try:
             policy_of(name)

@@ -16,6 +16,11 @@ from ..errors import ConfigError
 from ..runtime.stacklevel import caller_stacklevel
 from .schema import DEFAULT_POLICY, NAMES, POLICY_TABLES, check_names, parse_texts
 from .source import Source
+lazy from .file import read_file
+lazy from .injected import is_injected
+lazy from .options import options_for
+lazy from .origins import cite
+lazy from .url import parse_url
 
 ENVIRONMENT_PREFIX: Final = "ETCD_PINWHEEL_"
 CONFIG_VARIABLE: Final = f"{ENVIRONMENT_PREFIX}CONFIG"
@@ -52,14 +57,10 @@ def collect(
     if file is None:
         file, file_origin = environ.get(CONFIG_VARIABLE) or None, f"from {CONFIG_VARIABLE}"
     if file is not None:
-        from .file import read_file
-
         try:
             sources.insert(0, read_file(file))
         except ConfigError as error:
             if file_origin and not os.path.isfile(os.path.expanduser(file)):
-                from .origins import cite
-
                 cite(error, [Source({}, origin=lambda _: file_origin)])
             raise
     return sources
@@ -75,8 +76,6 @@ def merge(sources: Sequence[Source]) -> dict[str, Any]:
             if name not in settings:
                 raise error
     if POLICY_TABLES in settings or "balancer_options" in settings:
-        from .options import options_for
-
         settings.pop(POLICY_TABLES, None)
         policy = settings.get("balancer", DEFAULT_POLICY)
         settings["balancer_options"] = options_for(policy, sources)
@@ -89,8 +88,6 @@ def citing(sources: Sequence[Source], *, ignored: Container[str] = ()) -> Iterat
     try:
         yield
     except ConfigError as error:
-        from .origins import cite
-
         if error.field not in ignored:
             cite(error, sources)
         raise
@@ -108,11 +105,11 @@ def warn_of_empty_file(sources: Sequence[Source], default: str) -> None:
 def _read_environment(environ: Mapping[str, str]) -> Source:
     variables = {}
     for variable, text in environ.items():
-        if variable.startswith(ENVIRONMENT_PREFIX) and variable != CONFIG_VARIABLE:
-            from .injected import is_injected
-
-            if not is_injected(name := variable.removeprefix(ENVIRONMENT_PREFIX), text):
-                variables[name.lower()] = variable
+        if not variable.startswith(ENVIRONMENT_PREFIX) or variable == CONFIG_VARIABLE:
+            continue
+        name = variable.removeprefix(ENVIRONMENT_PREFIX)
+        if not is_injected(name, text):
+            variables[name.lower()] = variable
     texts = {name: environ[variable] for name, variable in variables.items()}
     # After a mistyped separator, a variable's name has the start of its value
     settings = parse_texts(texts, label=lambda name: re.sub(r"[^\w.-].*", "...", variables[name]))
@@ -139,8 +136,6 @@ def expand_url(sources: Sequence[Source]) -> Sequence[Source]:
 
 def _with_url(source: Source, text: str) -> tuple[Source, Source]:
     """Return the settings of a connection URL, and its source with the URL's endpoints."""
-    from .url import parse_url
-
     with citing([Source({}, origin=lambda _: source.origin("endpoints"))]):
         url = parse_url(text)
     own = {**source.settings, "endpoints": url.settings["endpoints"]}

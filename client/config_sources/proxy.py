@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, field
 from urllib.parse import unquote, urlsplit
+lazy import base64
 
 from ..arguments import is_text
 from ..errors import ConfigError
@@ -30,8 +31,6 @@ def parse_proxy(url: str) -> Proxy:
         raise ConfigError("proxy", problem)
     authorization = ""
     if parts.username is not None:
-        import base64
-
         user = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
         authorization = base64.b64encode(user.encode()).decode()
     return Proxy(host, 80 if port is None else port, authorization)

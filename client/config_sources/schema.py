@@ -6,6 +6,10 @@ from contextlib import suppress
 from typing import Any, Final
 
 from ..errors import ConfigError
+lazy from ...base.text.go_syntax import seconds
+lazy from ...base.text.nesting import parse_json
+lazy from .origins import redact
+lazy from .suggestions import unknown_setting, what_is_meant
 
 DEFAULT_POLICY: Final = "health_aware"
 POLICY_TABLES: Final = "balancers"
@@ -37,8 +41,6 @@ def parse_duration(text: str) -> float:
     """Parse a number of seconds, or a duration such as ``500ms``. Raises ValueError."""
     with suppress(ValueError):
         return float(text)  # spares most applications the import
-    from ...base.text.go_syntax import seconds
-
     return seconds(text)
 
 
@@ -60,8 +62,6 @@ def _endpoints(text: str) -> Any:
     """Parse a JSON list. Any other text is a connection URL or has comma-separated addresses."""
     if not text.lstrip().startswith("[") or re.match(_IPV6_HOST, text):
         return text
-    from ...base.text.nesting import parse_json
-
     try:
         return parse_json(text)
     except ValueError as error:
@@ -72,8 +72,6 @@ def _endpoints(text: str) -> Any:
 def _options(text: str) -> dict[str, Any]:
     """Parse ``name=value,name=value``, or a JSON object for options that are lists or tables."""
     if text.lstrip().startswith("{"):
-        from ...base.text.nesting import parse_json
-
         try:
             return dict(parse_json(text))
         except ValueError as error:
@@ -158,15 +156,11 @@ def parse_texts(texts: Mapping[str, str], label: Callable[[str], str] = str) -> 
     settings = {}
     for name, text in texts.items():
         if name not in _PARSERS:
-            from .suggestions import what_is_meant
-
             raise ConfigError(label(name), f"no such setting; {what_is_meant(name, texts, NAMES)}")
         if text or _PARSERS[name] is not _optional_string:
             try:
                 settings[name] = _PARSERS[name](text)
             except ValueError as error:
-                from .origins import redact
-
                 raise ConfigError(label(name), redact(str(error), text)) from None
     return settings
 
@@ -175,8 +169,6 @@ def check_names(where: str, settings: Mapping[str, Any], allowed: Sequence[str] 
     """Raise ConfigError for an unknown name."""
     for name in settings:
         if name not in allowed:
-            from .suggestions import unknown_setting
-
             raise unknown_setting(name, settings, allowed, where)
 
 

@@ -8,6 +8,8 @@ The record names are the same as etcd's: ``_etcd-client-ssl._tcp.<domain>`` for 
 from collections.abc import Callable, Iterable
 from typing import Any, Final, NamedTuple, TypeAlias
 
+lazy from dns import resolver as dns
+
 from ...base import environment
 from ...base.extras import install
 from ..endpoints import Endpoint
@@ -108,7 +110,7 @@ class DnsResolver:
     ) -> None:
         environment.reject_in_simulation("an SRV lookup", "set srv_resolver or endpoints")
         try:
-            import dns.resolver  # noqa: F401, so that no lookup has to import it
+            _ = dns  # imported now, so that no lookup has to import it
         except ImportError as error:
             raise ConfigError(
                 "discovery_srv",
@@ -120,8 +122,6 @@ class DnsResolver:
 
     def __call__(self, name: str) -> list[SrvRecord]:
         """Return the records of exactly this name."""
-        from dns import resolver as dns
-
         if self._only_tls and not name.startswith(_TLS_SERVICE):
             return []
         resolver = dns.Resolver(configure=self._nameserver is None)
@@ -138,8 +138,6 @@ class DnsResolver:
 
     def search_list(self) -> list[str]:
         """Return the suffixes that the system tries for a name, as ``resolv.conf`` lists them."""
-        from dns import resolver as dns
-
         try:
             resolver = dns.Resolver(configure=self._nameserver is None)
         except Exception:  # the lookup itself has reported a missing or malformed resolv.conf

@@ -2,7 +2,7 @@
 
 import math
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from ...balancers.adapter import balances_addresses
 from ...balancers.api import Balancer
@@ -26,9 +26,9 @@ from ..runtime.clock import request_clock
 from ..telemetry.choice import select_metrics, select_tracing
 from ..telemetry.observer import Observer
 from ..transport.version_page import read_version
-
-if TYPE_CHECKING:
-    from ..auth.sources import Source
+lazy from ...balancers.health_aware import HealthAware
+lazy from ..auth.sources import Password, PreissuedToken, Source, password_file_reader
+lazy from ..interceptors.telemetry import TelemetryInterceptor
 
 
 class ClientRuntime(Runtime, Protocol):
@@ -80,8 +80,6 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     )
     telemetry = None
     if metrics or tracing:
-        from ..interceptors.telemetry import TelemetryInterceptor
-
         session = channel.login.session if channel.login else None
         telemetry = TelemetryInterceptor(metrics or Observer(), tracing, session)
     caller = Caller(
@@ -133,16 +131,12 @@ def _overrides_health_aware(balancer: Balancer) -> bool:
     """Return whether a balancer has lost ``balances_addresses`` by overriding a method."""
     if (declared := getattr(type(balancer), "balances_addresses", None)) is None:
         return False
-    from ...balancers.health_aware import HealthAware
-
     return declared is HealthAware.balances_addresses
 
 
 def _credentials(config: Config) -> Source | None:
     if config.token is None and config.username is None:
         return None
-    from ..auth.sources import Password, PreissuedToken, password_file_reader
-
     if config.token is not None:
         return PreissuedToken(config.token)
     password = config.password or config.password_provider

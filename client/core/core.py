@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
 from functools import partial
-from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeAlias, cast
+from typing import Any, NoReturn, Self, TypeAlias, cast
 from weakref import WeakSet, WeakValueDictionary
 
 from ...base import environment
@@ -24,14 +24,11 @@ from ..runtime.clock import monotonic
 from ..runtime.flow import REQUIRE_LEADER, Metadata
 from ..tokens import tokens_in
 from .shared_state import SharedState
-
-if TYPE_CHECKING:  # imported on first use, because many applications open no stream
-    from ..streams.keep_alive import KeepAliveMachine
-    from ..streams.pump import Pump
-    from ..streams.stream import StreamMachine
-    from ..streams.watch_machine import WatchMachine
-    from .claim_checks import ClaimChecks
-
+lazy from ..streams.keep_alive import KeepAliveMachine
+lazy from ..streams.pump import Pump
+lazy from ..streams.stream import SUSPECT_RESTORE, Phase, StreamMachine
+lazy from ..streams.watch_machine import WatchMachine
+lazy from .claim_checks import ClaimChecks
 
 _Pumps: TypeAlias = "WeakValueDictionary[Any, Any]"
 _WatchKey: TypeAlias = tuple[bool, str, Metadata]
@@ -140,8 +137,6 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
         self, *, require_leader: bool, stream: str = ""
     ) -> tuple[WatchMachine, AnyPump]:
         """Return the state machine and the pump of the watches that share a stream."""
-        from ..streams.watch_machine import WatchMachine
-
         metadata = self.caller.options.metadata
         key = (require_leader, stream, metadata)
         with self._lock:
@@ -160,8 +155,6 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
 
     def for_leases(self) -> tuple[KeepAliveMachine, AnyPump]:
         """Return the state machine and the pump of the keep-alive streams."""
-        from ..streams.keep_alive import KeepAliveMachine
-
         key = tokens_in(self.caller.options.metadata)
         with self._lock:
             pump = self._keep_alives.get(key)
@@ -182,8 +175,6 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
         is_named: bool = False,
     ) -> AnyPump:
         """Create a pump whose requests carry ``metadata``. Its streams also carry ``own``."""
-        from ..streams.stream import SUSPECT_RESTORE
-
         options = self._own_caller.options
         caller = self._own_caller.with_options(options._replace(metadata=metadata))
         pump = self._pump(caller, rpc, machine, own)
@@ -272,8 +263,6 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
 
         ``attempts`` is the number of times that the server may have received it.
         """
-        from ..streams.stream import Phase
-
         kind: type[CallError]
         if attempts:
             kind, code = TimedOut, Code.DEADLINE_EXCEEDED

@@ -1,13 +1,11 @@
 """The state of a client that its namespaces, views and recipes can change."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed
-
-if TYPE_CHECKING:
-    from .claim_checks import ClaimChecks
+lazy from .claim_checks import ClaimChecks
 
 
 class SharedState:

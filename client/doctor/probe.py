@@ -11,6 +11,8 @@ from functools import partial
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import Final, TypedDict
 
+lazy from cryptography.x509 import load_pem_x509_certificate
+
 from ..channel.failure_reason import ConnectCause, ConnectFailed
 from ..transport.http2.session import Http2Session
 from ..transport.http2.setup import ConnectionSetup
@@ -139,8 +141,7 @@ def why_unreachable(host: str, port: int, seconds: float) -> str:
 def days_left(pem: bytes) -> float | None:
     """Return the days until a certificate expires, or None if cryptography is not installed."""
     try:
-        from cryptography.x509 import load_pem_x509_certificate
+        not_after = load_pem_x509_certificate(pem).not_valid_after_utc
     except ImportError:
         return None
-    not_after = load_pem_x509_certificate(pem).not_valid_after_utc
     return (not_after.timestamp() - time.time()) / _SECONDS_PER_DAY

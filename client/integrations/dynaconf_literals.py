@@ -15,6 +15,7 @@ from functools import wraps
 from typing import Any, Final
 
 from dynaconf import base, validator
+from dynaconf.loaders.base import SourceMetadata
 from dynaconf.utils import parse_conf
 
 from ...base.internals import require
@@ -67,8 +68,6 @@ def literal(value: Any) -> Any:
 
 def release_unused_literals() -> None:
     """Drop the strings that only the record refers to, such as rotated secrets."""
-    if not hasattr(sys, "getrefcount"):  # PyPy
-        return
     with _literals_lock:
         # Strings have no weak references. The probe shows the count of an unused entry.
         literal(_PROBE)
@@ -202,10 +201,6 @@ def _construct(init: Callable[..., None], settings: Any, /, *args: Any, **kwargs
 
 def source_metadata(env: str) -> Any:
     """Return the source that dynaconf reports for the loaded values."""
-    try:
-        from dynaconf.loaders.base import SourceMetadata
-    except ImportError:  # before dynaconf 3.2
-        return IDENTIFIER
     return SourceMetadata(IDENTIFIER, "unique", env)
 
 

@@ -1,7 +1,7 @@
 """The record of a call's failed attempts, and the error that sums them up."""
 
 from math import inf
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from typing import Any, Final, NoReturn
 
 from ...protos.errors import LEASE_NOT_FOUND, Code
 from ...protos.rpc import Rpc
@@ -19,9 +19,7 @@ from ..error_handler.classification import (
 from ..error_handler.decision import READ_ONLY, Idempotency, RetryDecision
 from ..errors import CallError, InvalidArgument, NotSent, OutcomeUnknown, Refused
 from ..runtime import events
-
-if TYPE_CHECKING:
-    from ..auth.token import TokenRejections
+lazy from ..auth.token import TokenRejections
 
 _HELD: Final = "nothing was sent: the write was held because no member confirmed a leader"
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Any, Final, Literal, Self, TypeAlias
+from typing import Any, Final, Literal, Self, TypeAlias
 
 from ...balancers.api import Consistency, PickInfo
 from ...protos.errors import Code
@@ -16,12 +16,9 @@ from ..errors import NotSent
 from ..metadata import Metadata, MetadataValue, merge_metadata
 from ..runtime.flow import CallBlocking, Flow, Sleep
 from .options import CallOptions
-
-if TYPE_CHECKING:  # Config imports this module, and the channel imports Config
-    from ..auth.token import Token
-    from ..channel.subchannel import Subchannel
-    from .attempts import CallState
-
+lazy from ..auth.token import Token
+lazy from ..channel.subchannel import Subchannel
+lazy from .attempts import CallState
 
 WaitCause: TypeAlias = Literal["connect", "login", "held", "backoff", "interceptor"]
 """The causes of a call's waits, other than the server."""

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from contextvars import Context, copy_context
 from copy import copy
 from random import Random
-from typing import TYPE_CHECKING, Any, overload
+from typing import Any, overload
 
 from google.protobuf.message import Message
 
@@ -41,13 +41,14 @@ from .racing import RacingInterceptor
 from .retry import RetryInterceptor
 from .tracker import AttemptTracker
 from .waiting import report_slow_call, wait_for_endpoint
-
-if TYPE_CHECKING:
-    from ..auth.login import Invoke
-    from ..auth.token import Token
-    from .auth import AuthInterceptor
-    from .telemetry import TelemetryInterceptor
-    from .user import UserInterceptors
+lazy from ..auth.login import Invoke
+lazy from ..auth.token import Token
+lazy from . import auth
+lazy from .auth import AuthInterceptor
+lazy from .exactly_once import ExactlyOnceInterceptor
+lazy from .read_batching import ReadBatchingInterceptor
+lazy from .telemetry import TelemetryInterceptor
+lazy from .user import UserInterceptors
 
 
 class Caller:
@@ -105,16 +106,12 @@ class Caller:
         self._auth: AuthInterceptor | None = None
         self._token_check: Interceptor | None = None
         if channel.login and channel.checks.tokens:
-            from . import auth
-
             self._auth = auth.AuthInterceptor(self._tracker, channel.login, self._login_sender)
             self._token_check = auth.TokenCheckInterceptor(channel.checks.tokens)
         is_monotonic = channel.safeguards.monotonic_reads != "off"
         self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
         self._batching: Interceptor | None = None
         if batch_reads:
-            from .read_batching import ReadBatchingInterceptor
-
             self._batching = ReadBatchingInterceptor(self._tracker)
         self._build_chains()
         if channel.login:
@@ -141,8 +138,6 @@ class Caller:
     def _exactly_once_chain(self) -> Proceed:
         """Return the chain for exactly-once writes, whose modules load when it is first needed."""
         if self._exactly_once is None:
-            from .exactly_once import ExactlyOnceInterceptor
-
             link = ExactlyOnceInterceptor(self._keys, self.namespaces)
             self._exactly_once = self._build_chain(link, self._monotonic)
         return self._exactly_once
@@ -170,8 +165,6 @@ class Caller:
         own = [each for each in self._user_interceptors if bool(each.per_attempt) is per_attempt]
         if not own:
             return None
-        from .user import UserInterceptors
-
         return UserInterceptors(own, per_attempt=per_attempt)
 
     # Namespaces and views

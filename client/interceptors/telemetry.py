@@ -1,7 +1,7 @@
 """The telemetry interceptor. Only clients with metrics or tracing have it in their chain."""
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..metadata import override
@@ -12,10 +12,8 @@ from ..telemetry.record import CallRecord
 from .api import Interceptor, Proceed
 from .auth import NEED_NO_TOKEN
 from .call import Call
-
-if TYPE_CHECKING:
-    from ..auth.session import Session
-    from ..telemetry.spans import CallSpan, Tracing
+lazy from ..auth.session import Session
+lazy from ..telemetry.spans import CallSpan, Tracing
 
 
 class TelemetryInterceptor(Interceptor):

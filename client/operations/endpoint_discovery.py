@@ -18,7 +18,7 @@ import sys
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from ...protos.errors import Code
 from ...protos.etcdserverpb import StatusRequest, StatusResponse
@@ -40,9 +40,8 @@ from ..runtime.clock import monotonic
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, AwaitChange, Flow, Send, Sleep
 from . import members
 from .members import Member
-
-if TYPE_CHECKING:
-    from .srv_lookup import SrvDomain
+lazy from . import srv_lookup
+lazy from .srv_lookup import SrvDomain
 
 FIRST_BACKOFF_SECONDS: Final = 0.25
 """The initial backoff between DNS lookups while no endpoint is known. It doubles each time."""
@@ -148,8 +147,6 @@ class Discovery:
         self._is_refreshing = False
         self._srv: SrvDomain | None = None
         if (domain := config.discovery_srv) is not None:
-            from . import srv_lookup
-
             self._srv = srv_lookup.SrvDomain(config, domain, caller.channel, self._backoff, random)
             caller.channel.pool.resolver.follow_srv(partial(self._poll, self._srv))
 

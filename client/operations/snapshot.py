@@ -9,6 +9,7 @@ verify the digest until the restore. This client verifies it before renaming the
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, TypeAlias
+lazy import hashlib
 
 from ...protos.etcdserverpb import SnapshotResponse
 from ..errors import SnapshotCorrupt
@@ -38,8 +39,6 @@ class SnapshotReceiver:
     """The running digest and progress of a snapshot download."""
 
     def __init__(self) -> None:
-        import hashlib  # imported lazily because it loads OpenSSL
-
         self.received_bytes = 0
         self.remaining_bytes = 0
         self._digest = hashlib.sha256()

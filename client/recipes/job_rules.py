@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final, TypeAlias
+lazy import traceback
 
 from ..arguments import Duration, plain_function, required_seconds, whole_number
 from ..errors import InvalidArgument
@@ -114,8 +115,7 @@ def is_shutdown(error: BaseException, is_canceled: Callable[[BaseException], boo
 def error_text(error: BaseException | str) -> str:
     """Return the truncated error text that is stored with a failed job."""
     if isinstance(error, BaseException):
-        import traceback  # Unlike str(), it handles an exception whose __str__ raises.
-
+        # Unlike str(), this handles an exception whose __str__ raises
         error = "".join(traceback.format_exception_only(error)).strip()
     elif not isinstance(error, str):
         raise InvalidArgument(f"error must be a string or an exception; got {error!r}")

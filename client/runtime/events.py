@@ -16,6 +16,8 @@ from types import ModuleType
 from typing import Any, Final, TypeGuard
 from weakref import WeakKeyDictionary
 
+lazy import structlog
+
 from ...balancers.api import Health
 from ...base import environment
 from ...base.text.escaping import escape_line
@@ -238,8 +240,6 @@ def _structlog() -> ModuleType | None:
     """
     if "structlog" not in sys.modules:
         return None
-    import structlog
-
     return structlog if structlog.is_configured() else None
 
 

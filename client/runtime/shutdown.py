@@ -1,8 +1,9 @@
 """The imports of unary calls that finalizers make during interpreter shutdown.
 
-By then Python has emptied ``sys.modules`` and removed its finders, so an import inside a function
-fails even for a module that was loaded. The standard library has such imports too. The modules are
-therefore loaded at exit, and put back into ``sys.modules`` when a finalizer uses the client.
+By then Python has emptied ``sys.modules`` and removed its finders, so a lazy import that is still
+unresolved fails even for a module that was loaded. So does an import inside one of the standard
+library's functions. The modules are therefore loaded at exit, and put back into ``sys.modules``
+when a finalizer uses the client.
 """
 
 import sys
@@ -10,20 +11,15 @@ from importlib import import_module
 from types import ModuleType, SimpleNamespace
 from typing import Any, Final
 
-_names: Final = [
+_NAMES: Final = (
     "copyreg",  # for copy.copy
     "base64",  # for JWTs
     "json",
     "encodings.idna",  # for host names
     "encodings.utf_8_sig",  # for password files from Windows
     "encodings.utf_16_le",
-]
+)
 _saved: Final[dict[str, Any]] = {}
-
-
-def keep_importable(name: str) -> None:
-    """Save the module with this ``__name__`` too. It suits a module that few clients load."""
-    _names.append(name)
 
 
 def save_modules(*loaded: ModuleType) -> None:
@@ -31,7 +27,7 @@ def save_modules(*loaded: ModuleType) -> None:
 
     Raises ImportError and OSError.
     """
-    for module in (*loaded, *map(import_module, _names)):
+    for module in (*loaded, *map(import_module, _NAMES)):
         # Python clears the globals of a module that stays alive, possibly before the finalizer
         _saved[module.__name__] = SimpleNamespace(**vars(module))
 

@@ -8,8 +8,10 @@ from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
-from . import lazy_kv
 from .drivers.core import SyncCore
+lazy from ..bulk_results import DeleteManyResult, GetManyResult, PutManyResult
+lazy from ..operations.bulk import DeleteMany, GetMany, PutMany
+lazy from .bulk_runner import run
 
 DEFAULT_CONCURRENCY: Final = 8
 
@@ -27,7 +29,7 @@ class Bulk(Configurable[SyncCore]):
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
         timeout: Duration | None = None,
-    ) -> lazy_kv.GetManyResult:
+    ) -> GetManyResult:
         """Read any number of keys at one revision.
 
         Example::
@@ -60,9 +62,6 @@ class Bulk(Configurable[SyncCore]):
             ReplyTooLarge: The response for a single key exceeds ``max_receive_bytes``.
             TimedOut: A request for a single key timed out. Larger batches are split and retried.
         """
-        from ..operations.bulk import GetMany
-        from .bulk_runner import run
-
         core, max_receive_bytes = self._core, None
         if core.caller.receive_limited:
             max_receive_bytes = core.runtime.endpoint_set.current_config().max_receive_bytes
@@ -91,7 +90,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.PutManyResult: ...
+    ) -> PutManyResult: ...
     @overload
     def put_many[Key: KeyLike](  # pyright: ignore[reportOverlappingOverload]
         self,
@@ -104,7 +103,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.PutManyResult: ...
+    ) -> PutManyResult: ...
     @overload
     def put_many(
         self,
@@ -117,7 +116,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.PutManyResult: ...
+    ) -> PutManyResult: ...
     def put_many(
         self,
         items: Mapping[Any, KeyLike] | Iterable[tuple[KeyLike, KeyLike]],
@@ -129,7 +128,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.PutManyResult:
+    ) -> PutManyResult:
         """Write any number of keys. Each batch is atomic, but the whole operation is not.
 
         If a key is repeated, its last value wins. If the call is interrupted or canceled, the
@@ -165,9 +164,6 @@ class Bulk(Configurable[SyncCore]):
             BulkWriteError: A batch, the iterator or ``progress`` failed. The error lists the keys
                 that were written, were not, or may have been.
         """
-        from ..operations.bulk import PutMany
-        from .bulk_runner import run
-
         core = self._core
         bulk = PutMany(
             core.caller,
@@ -190,7 +186,7 @@ class Bulk(Configurable[SyncCore]):
         concurrency: int = DEFAULT_CONCURRENCY,
         retry: Retry | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.DeleteManyResult:
+    ) -> DeleteManyResult:
         """Delete any number of keys. Each batch is atomic, but the whole operation is not.
 
         Deleting a missing key is not an error. If the call is interrupted or canceled, the
@@ -219,9 +215,6 @@ class Bulk(Configurable[SyncCore]):
             BulkWriteError: A batch, the iterator or ``progress`` failed. The error lists the keys
                 that were deleted, were not, or may have been.
         """
-        from ..operations.bulk import DeleteMany
-        from .bulk_runner import run
-
         core = self._core
         bulk = DeleteMany(
             core.caller,

@@ -28,11 +28,20 @@ from ..runtime import forks
 from ..runtime.signals import close_on_signal
 from ..runtime.waiting import cleanup, closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
-from . import lazy
 from .drivers.core import SyncCore
 from .drivers.runtime import SyncRuntime
-from .namespace import Namespace
+from .namespace import Namespace, load_unary_recipes
 from .release import CloseCall, ReleaseAll, Term, wait_for_terms
+lazy from ..recipes.mirroring.progress import MirrorProgress
+lazy from ..redirection import redirect
+lazy from .auth import Auth
+lazy from .drivers.server_stream import responses
+lazy from .lease import Leases
+lazy from .maintenance import Maintenance
+lazy from .members import Members
+lazy from .recipe_core import core_of
+lazy from .recipes.mirror_maker import MirrorMaker, new_mirror_maker
+lazy from .recipes.mirror_stop import stop_mirror
 
 
 class Client(Namespace):
@@ -78,36 +87,34 @@ class Client(Namespace):
         self.config = resolved.config
         """The client's settings. A view shows those of its client."""
         if active := active_isolation():
-            from ..redirection import redirect
-
             self.config = redirect(self.config, active)
         with resolved.citing():
             core, prefix = SyncCore.of(with_full_paths(self.config)), self.config.namespace
-        core.shared.client, core.shared.load_unary = weakref.ref(self), lazy.load_unary
+        core.shared.client, core.shared.load_unary = weakref.ref(self), _load_unary
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
         isolation.clients.add(self)
         environment.current().retain(self)
 
     @cached_property
-    def leases(self) -> lazy.Leases:
+    def leases(self) -> Leases:
         """Lease calls by ID: grant, revoke, time to live and keep-alive."""
-        return lazy.Leases(self._core)
+        return Leases(self._core)
 
     @cached_property
-    def members(self) -> lazy.Members:
+    def members(self) -> Members:
         """Cluster membership."""
-        return lazy.Members(self._core)
+        return Members(self._core)
 
     @cached_property
-    def auth(self) -> lazy.Auth:
+    def auth(self) -> Auth:
         """Users, roles and permissions."""
-        return lazy.Auth(self._core)
+        return Auth(self._core)
 
     @cached_property
-    def maintenance(self) -> lazy.Maintenance:
+    def maintenance(self) -> Maintenance:
         """Status, hashes, alarms, snapshots and downgrades."""
-        return lazy.Maintenance(self._core)
+        return Maintenance(self._core)
 
     def _copy(self) -> Self:
         view = super()._copy()
@@ -127,7 +134,7 @@ class Client(Namespace):
         runtime.discard_connections()
         fresh = core.duplicate(runtime.endpoint_set.current_config())
         fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
-        fresh.shared.client, fresh.shared.load_unary = core.shared.client, lazy.load_unary
+        fresh.shared.client, fresh.shared.load_unary = core.shared.client, _load_unary
         for part in list(core.parts):
             part._rebind(fresh)
 
@@ -239,8 +246,6 @@ class Client(Namespace):
             InvalidArgument: The RPC is unary, or the request has the wrong type.
             CallError: The stream failed. The iterator raises it.
         """
-        from .drivers.server_stream import responses
-
         raw.check_request(self._caller, rpc, request, streaming=True)
         if (prefix := self._caller.key_prefix) is None:
             return responses(self._core, rpc, request, endpoint, timeout, lambda response: response)
@@ -309,7 +314,7 @@ class Client(Namespace):
         merge: bool = False,
         start_revision: int = 0,
         max_txn_ops: int = 128,
-    ) -> lazy.MirrorMaker:
+    ) -> MirrorMaker:
         """Return a mirror that copies this cluster's keys to another. ``with`` starts it.
 
         Each revision becomes one revision of the destination, in order. The mirror stores its
@@ -338,8 +343,8 @@ class Client(Namespace):
         if not isinstance(destination, Client):
             wanted = type(self).__name__
             raise InvalidArgument(f"destination must be another {wanted}; got {destination!r}")
-        return lazy.new_mirror_maker(
-            lazy.core_of(self),
+        return new_mirror_maker(
+            core_of(self),
             destination,
             prefix,
             dest_prefix,
@@ -351,7 +356,7 @@ class Client(Namespace):
 
     def stop_mirror(
         self, dest_prefix: KeyLike = "", *, timeout: Duration | None = None
-    ) -> lazy.MirrorProgress | None:
+    ) -> MirrorProgress | None:
         """Permanently stop the mirror into this cluster, wherever it runs.
 
         Call it before this cluster takes over. The mirror can then never write here again.
@@ -363,7 +368,7 @@ class Client(Namespace):
         Returns:
             How far the mirror got, or None if there is no such mirror.
         """
-        return lazy.stop_mirror(self, dest_prefix, timeout)
+        return stop_mirror(self, dest_prefix, timeout)
 
     @closes
     @cleanup
@@ -491,5 +496,12 @@ class Client(Namespace):
 
 
 _clients = forks.reset_in_child(Client._reset_after_fork)
+
+
+def _load_unary() -> None:
+    """Resolve the lazy imports of unary calls, because a finalizer cannot during shutdown."""
+    _ = Auth, Leases, Maintenance, Members, stop_mirror
+    load_unary_recipes()
+
 
 __generated__ = True  # for runtime/reentrancy.py

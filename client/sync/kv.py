@@ -13,9 +13,13 @@ from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
 from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
-from . import lazy_kv
 from .bulk import Bulk
 from .conditional import ConditionalWrites
+lazy from ..streams import scan
+lazy from ..streams.lease import lease
+lazy from ..streams.watch import WatchFilter, watch
+lazy from .lease import Lease
+lazy from .watch import Watch
 
 
 @dataclass(frozen=True, slots=True)
@@ -282,8 +286,6 @@ class KV(Bulk, ConditionalWrites):
             FutureRevision: ``revision`` does not exist yet. Only the first page raises this.
             CallError: A request failed, or the server delivered fewer keys than it counted.
         """
-        from ..streams import scan
-
         return self._core.iterate(
             scan.pages,
             key,
@@ -459,7 +461,7 @@ class KV(Bulk, ConditionalWrites):
         from_key: bool = False,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[lazy_kv.WatchFilter | str] = (),
+        filters: Iterable[WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -468,7 +470,7 @@ class KV(Bulk, ConditionalWrites):
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
         max_outage: Duration | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.Watch:
+    ) -> Watch:
         """Watch a key or a range of keys for changes.
 
         Example::
@@ -516,8 +518,6 @@ class KV(Bulk, ConditionalWrites):
         Raises:
             Refused: ``key`` is empty and neither ``prefix`` nor ``from_key`` is set.
         """
-        from ..streams.watch import watch
-
         core = self._core
         options = watch(
             core.caller,
@@ -537,7 +537,7 @@ class KV(Bulk, ConditionalWrites):
             max_outage=max_outage,
             timeout=timeout,
         )
-        return lazy_kv.Watch(core, options)
+        return Watch(core, options)
 
     def watch_prefix(
         self,
@@ -545,7 +545,7 @@ class KV(Bulk, ConditionalWrites):
         *,
         start_revision: int = 0,
         prev_kv: bool = False,
-        filters: Iterable[lazy_kv.WatchFilter | str] = (),
+        filters: Iterable[WatchFilter | str] = (),
         progress_notify: bool = False,
         fragment: bool | None = None,
         require_leader: bool = True,
@@ -554,7 +554,7 @@ class KV(Bulk, ConditionalWrites):
         buffer_bytes: int = DEFAULT_BUFFER_BYTES,
         max_outage: Duration | None = None,
         timeout: Duration | None = None,
-    ) -> lazy_kv.Watch:
+    ) -> Watch:
         """Watch all keys that start with a prefix, like :meth:`watch` with ``prefix=True``.
 
         Args:
@@ -597,7 +597,7 @@ class KV(Bulk, ConditionalWrites):
         *,
         id: int = 0,  # noqa: A002 (etcd's own term)
         timeout: Duration | None = None,
-    ) -> lazy_kv.Lease:
+    ) -> Lease:
         """Create a lease that is kept alive in the background.
 
         Entering the ``with`` block grants the lease. Leaving the block revokes the lease,
@@ -621,10 +621,8 @@ class KV(Bulk, ConditionalWrites):
         Raises:
             InvalidArgument: ``ttl`` is not a whole number of seconds from 1 to 9,000,000,000.
         """
-        from ..streams.lease import lease
-
         core = self._core
-        return lazy_kv.Lease(core, lease(core.caller, ttl, id=id, timeout=timeout))
+        return Lease(core, lease(core.caller, ttl, id=id, timeout=timeout))
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -10,8 +10,31 @@ from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes
 from ..recipes.configuration.values import DEFAULT_ENV, Section
-from . import lazy
 from .kv import KV
+lazy from ..operations.stm import Isolation
+lazy from ..recipes.discovery.layouts import Layout
+lazy from ..recipes.mirroring.decoding import As
+lazy from ..recipes.periods import Every
+lazy from .election import Election
+lazy from .lease import Lease
+lazy from .lock import Leadership, Lock, new_lock
+lazy from .recipe_core import core_of
+lazy from .recipes.barrier import Barrier, DoubleBarrier, new_double_barrier
+lazy from .recipes.job_queue import JobQueue
+lazy from .recipes.mirror import Mirror, new_mirror
+lazy from .recipes.once import once
+lazy from .recipes.party import Party, new_party
+lazy from .recipes.registration import Registration, new_registration
+lazy from .recipes.releases import Releases, new_releases
+lazy from .recipes.services import Services, new_services
+lazy from .recipes.settings import LiveSettings, SettingsArguments, new_settings
+lazy from .recipes.transaction import (
+    SharedCounter,
+    Transaction,
+    new_counter,
+    transact,
+    update,
+)
 
 
 class Namespace(KV):
@@ -38,9 +61,9 @@ class Namespace(KV):
 
     def transact[T](
         self,
-        function: Callable[[lazy.Transaction], T],
+        function: Callable[[Transaction], T],
         *,
-        isolation: lazy.Isolation = "serializable_snapshot",
+        isolation: Isolation = "serializable_snapshot",
         retry: Retry = "exactly_once",
         timeout: Duration | None = None,
     ) -> T:
@@ -61,7 +84,7 @@ class Namespace(KV):
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
-        return lazy.transact(self, function, isolation, retry, timeout)
+        return transact(self, function, isolation, retry, timeout)
 
     def update[New: KeyLike | None](
         self,
@@ -92,9 +115,9 @@ class Namespace(KV):
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.update(self, key, function, lease, retry, timeout, ttl)
+        return update(self, key, function, lease, retry, timeout, ttl)
 
-    def counter(self, name: KeyLike, *, ttl: Ttl | None = None) -> lazy.SharedCounter:
+    def counter(self, name: KeyLike, *, ttl: Ttl | None = None) -> SharedCounter:
         """Create a handle for a distributed atomic counter.
 
         Args:
@@ -105,13 +128,13 @@ class Namespace(KV):
         Returns:
             A counter with ``add()`` and ``value()``.
         """
-        return lazy.new_counter(lazy.core_of(self), name, ttl)
+        return new_counter(core_of(self), name, ttl)
 
     @overload
-    def mirror(self, prefix: KeyLike) -> lazy.Mirror[bytes]: ...
+    def mirror(self, prefix: KeyLike) -> Mirror[bytes]: ...
     @overload
-    def mirror[V](self, prefix: KeyLike, values: lazy.As[V]) -> lazy.Mirror[V]: ...
-    def mirror(self, prefix: KeyLike, values: Any = bytes) -> lazy.Mirror[Any]:
+    def mirror[V](self, prefix: KeyLike, values: As[V]) -> Mirror[V]: ...
+    def mirror(self, prefix: KeyLike, values: Any = bytes) -> Mirror[Any]:
         """Create a watch cache: a mapping of the keys under a prefix that stays up to date.
 
         Args:
@@ -122,7 +145,7 @@ class Namespace(KV):
         Returns:
             A cache that loads the keys on entering ``with``.
         """
-        return lazy.new_mirror(lazy.core_of(self), prefix, values)
+        return new_mirror(core_of(self), prefix, values)
 
     def register(
         self,
@@ -137,8 +160,8 @@ class Namespace(KV):
         check: Callable[[], object] | None = None,
         check_interval: Duration = 5.0,
         drain: Duration = 1.0,
-        layout: lazy.Layout | None = None,
-    ) -> lazy.Registration:
+        layout: Layout | None = None,
+    ) -> Registration:
         """Register this process as an instance of a service.
 
         Args:
@@ -158,8 +181,8 @@ class Namespace(KV):
         Returns:
             A registration that takes effect on entering ``with``.
         """
-        return lazy.new_registration(
-            lazy.core_of(self),
+        return new_registration(
+            core_of(self),
             service,
             address,
             metadata=metadata,
@@ -179,9 +202,9 @@ class Namespace(KV):
         *,
         protected_share: float = 0.5,
         grace: Duration = 30.0,
-        layout: lazy.Layout | None = None,
+        layout: Layout | None = None,
         cache_file: PathLike | None = None,
-    ) -> lazy.Services:
+    ) -> Services:
         """Discover the live instances of a service.
 
         Args:
@@ -200,18 +223,14 @@ class Namespace(KV):
         Raises:
             InvalidArgument: An argument is invalid.
         """
-        return lazy.new_services(
-            lazy.core_of(self), service, protected_share, grace, layout, cache_file
-        )
+        return new_services(core_of(self), service, protected_share, grace, layout, cache_file)
 
     @overload
-    def settings(
-        self, app: str, **options: Unpack[lazy.SettingsArguments]
-    ) -> lazy.LiveSettings[Section]: ...
+    def settings(self, app: str, **options: Unpack[SettingsArguments]) -> LiveSettings[Section]: ...
     @overload
     def settings[M](
-        self, app: str, model: type[M], **options: Unpack[lazy.SettingsArguments]
-    ) -> lazy.LiveSettings[M]: ...
+        self, app: str, model: type[M], **options: Unpack[SettingsArguments]
+    ) -> LiveSettings[M]: ...
     def settings(
         self,
         app: str,
@@ -228,7 +247,7 @@ class Namespace(KV):
         report: bool = True,
         require_env: bool = False,
         start_on_last_valid: bool = False,
-    ) -> lazy.LiveSettings[Any]:
+    ) -> LiveSettings[Any]:
         """Load an application's dynamic configuration and keep it up to date.
 
         Args:
@@ -257,8 +276,8 @@ class Namespace(KV):
         Raises:
             InvalidArgument: An argument is invalid.
         """
-        return lazy.new_settings(
-            lazy.core_of(self),
+        return new_settings(
+            core_of(self),
             app,
             model,
             env=env,
@@ -282,7 +301,7 @@ class Namespace(KV):
         env: str = DEFAULT_ENV,
         inherits: str | Iterable[str] = (),
         defaults: Mapping[str, Any] | PathLike | None = None,
-    ) -> lazy.Releases:
+    ) -> Releases:
         """Create a handle to publish, inspect and roll back an application's settings.
 
         Args:
@@ -296,9 +315,9 @@ class Namespace(KV):
         Returns:
             The release history, with methods such as ``publish()`` and ``history()``.
         """
-        return lazy.new_releases(lazy.core_of(self), app, model, env, inherits, defaults)
+        return new_releases(core_of(self), app, model, env, inherits, defaults)
 
-    def election(self, name: KeyLike) -> lazy.Election:
+    def election(self, name: KeyLike) -> Election:
         """Create a handle for a leader election, compatible with clientv3 and etcdctl.
 
         Args:
@@ -307,14 +326,14 @@ class Namespace(KV):
         Returns:
             An election with ``campaign()``, ``leader()`` and ``observe()``.
         """
-        return lazy.Election(lazy.core_of(self), name)
+        return Election(core_of(self), name)
 
     def once(
         self,
         name: KeyLike,
-        work: Callable[[lazy.Leadership], object],
+        work: Callable[[Leadership], object],
         *,
-        every: lazy.Every = "day",
+        every: Every = "day",
         period: str | None = None,
         ttl: Ttl = 60,
     ) -> bool:
@@ -337,18 +356,18 @@ class Namespace(KV):
         Returns:
             True if this call completed the work, False if it was already done for this period.
         """
-        return lazy.once(lazy.core_of(self), name, work, every, period, ttl)
+        return once(core_of(self), name, work, every, period, ttl)
 
     def lock(
         self,
         name: KeyLike,
         *,
         ttl: Ttl | None = None,
-        lease: lazy.Lease | None = None,
+        lease: Lease | None = None,
         timeout: Duration | None = None,
         shared: bool = False,
         value: KeyLike | None = None,
-    ) -> lazy.Lock:
+    ) -> Lock:
         """Create a fair (FIFO) distributed lock, compatible with clientv3 and etcdctl.
 
         Args:
@@ -367,7 +386,7 @@ class Namespace(KV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(lazy.core_of(self), name, value, ttl, lease, timeout, shared=shared)
+        return new_lock(core_of(self), name, value, ttl, lease, timeout, shared=shared)
 
     def semaphore(
         self,
@@ -375,10 +394,10 @@ class Namespace(KV):
         limit: int,
         *,
         ttl: Ttl | None = None,
-        lease: lazy.Lease | None = None,
+        lease: Lease | None = None,
         timeout: Duration | None = None,
         value: KeyLike | None = None,
-    ) -> lazy.Lock:
+    ) -> Lock:
         """Create a distributed semaphore: a lock that several clients can hold at once.
 
         Args:
@@ -396,9 +415,9 @@ class Namespace(KV):
         Raises:
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
-        return lazy.new_lock(lazy.core_of(self), name, value, ttl, lease, timeout, limit=limit)
+        return new_lock(core_of(self), name, value, ttl, lease, timeout, limit=limit)
 
-    def barrier(self, name: KeyLike) -> lazy.Barrier:
+    def barrier(self, name: KeyLike) -> Barrier:
         """Create a handle for a distributed barrier.
 
         Args:
@@ -407,11 +426,11 @@ class Namespace(KV):
         Returns:
             A barrier with ``hold()``, ``release()`` and ``wait()``.
         """
-        return lazy.Barrier(lazy.core_of(self), name)
+        return Barrier(core_of(self), name)
 
     def double_barrier(
         self, name: KeyLike, count: int, *, ttl: Ttl = 10, timeout: Duration | None = None
-    ) -> lazy.DoubleBarrier:
+    ) -> DoubleBarrier:
         """Create a barrier that several clients enter together and leave together.
 
         Args:
@@ -423,7 +442,7 @@ class Namespace(KV):
         Returns:
             A barrier for use in ``with``.
         """
-        return lazy.new_double_barrier(lazy.core_of(self), name, count, ttl, timeout)
+        return new_double_barrier(core_of(self), name, count, ttl, timeout)
 
     def queue(
         self,
@@ -431,7 +450,7 @@ class Namespace(KV):
         *,
         max_attempts: int | None = None,
         retry_delay: Duration | Callable[[int], Duration] = 0,
-    ) -> lazy.JobQueue:
+    ) -> JobQueue:
         """Create a handle for a distributed job queue.
 
         The retry options are not stored in etcd, so pass the same values in every worker.
@@ -448,9 +467,9 @@ class Namespace(KV):
         Raises:
             InvalidArgument: ``name`` is empty, or a retry option is out of range.
         """
-        return lazy.JobQueue(lazy.core_of(self), name, max_attempts, retry_delay)
+        return JobQueue(core_of(self), name, max_attempts, retry_delay)
 
-    def party(self, name: KeyLike, value: str | None = None, *, ttl: Ttl = 10) -> lazy.Party:
+    def party(self, name: KeyLike, value: str | None = None, *, ttl: Ttl = 10) -> Party:
         """Join a group and track its members.
 
         Args:
@@ -461,7 +480,12 @@ class Namespace(KV):
         Returns:
             A party that joins on entering ``with``.
         """
-        return lazy.new_party(lazy.core_of(self), name, value, ttl)
+        return new_party(core_of(self), name, value, ttl)
+
+
+def load_unary_recipes() -> None:
+    """Resolve the lazy imports of the recipes that a finalizer may call during shutdown."""
+    _ = core_of, new_counter, transact, update
 
 
 __generated__ = True  # for runtime/reentrancy.py

@@ -1,15 +1,13 @@
 """Selection of metrics and tracing from the config. Each library is imported only if enabled."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from ...base.extras import install
 from ..config import Config
 from ..errors import ConfigError
-
-if TYPE_CHECKING:
-    from .metrics import ClientMetrics
-    from .spans import Tracing
+lazy from .metrics import ClientMetrics
+lazy from .prometheus import metrics_in
+lazy from .spans import Tracing
 
 
 def select_metrics(config: Config) -> ClientMetrics | None:
@@ -17,10 +15,9 @@ def select_metrics(config: Config) -> ClientMetrics | None:
     if config.metrics is False:
         return None
     try:
-        from .prometheus import metrics_in
+        return metrics_in(config.metrics)
     except ImportError as error:
         raise _missing("metrics", "prometheus_client") from error
-    return metrics_in(config.metrics)
 
 
 def select_tracing(config: Config, destination: Callable[[], str]) -> Tracing | None:
@@ -28,10 +25,9 @@ def select_tracing(config: Config, destination: Callable[[], str]) -> Tracing | 
     if config.tracing is False:
         return None
     try:
-        from .spans import Tracing
+        return Tracing(None if config.tracing is True else config.tracing, destination)
     except ImportError as error:
         raise _missing("tracing", "opentelemetry-api") from error
-    return Tracing(None if config.tracing is True else config.tracing, destination)
 
 
 def _missing(setting: str, package: str) -> ConfigError:

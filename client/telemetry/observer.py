@@ -1,12 +1,8 @@
 """Instrumentation hooks that a client calls."""
 
-from typing import TYPE_CHECKING
-
 from ...protos.errors import Code
 from ..errors import CallError, ClientClosed, InvalidArgument
-
-if TYPE_CHECKING:
-    from .record import CallRecord
+lazy from .record import CallRecord
 
 
 class Observer:

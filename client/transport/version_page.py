@@ -3,6 +3,7 @@
 import socket
 from contextlib import suppress
 from typing import Final, NoReturn
+lazy import json
 
 from ...base.environment import unix_family
 from ..config import Config
@@ -26,8 +27,6 @@ def read_version(config: Config, endpoint: Endpoint) -> str:
         response = b""
         while len(response) < _MAX_BYTES and (part := connection.recv(_MAX_BYTES)):
             response += part
-    import json  # slow to import and rarely needed
-
     version = json.loads(response.partition(b"\r\n\r\n")[2])["etcdserver"]
     return str(version)
 

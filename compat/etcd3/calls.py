@@ -17,6 +17,7 @@ from ...client.sync.client import Client
 from ...protos import rpcs
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse, SnapshotResponse
 from ...protos.rpc import Rpc
+lazy from .rpc_error import RpcError
 
 ENDPOINT_TIMEOUT_SECONDS: Final = 5.0
 """Time that a call waits for a reachable member.
@@ -60,8 +61,6 @@ def to_grpc_error(error: EtcdError) -> Exception:
         return error
     if isinstance(error, ClientClosed):
         return ValueError(str(error))
-    from .rpc_error import RpcError  # imports grpcio, which most applications never need
-
     return RpcError(error)
 
 

@@ -5,10 +5,12 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import Any, Final, TypeAlias
 
+lazy import grpc
+
 from ...base import environment
 from ...client import endpoints
 from ...client.endpoints import Tls
-from . import lazy_grpc as grpc
+lazy from ...client.transport.grpcio.channels import credentials_of
 
 Options: TypeAlias = Sequence[tuple[str, Any]]
 """grpcio's channel arguments."""
@@ -85,8 +87,6 @@ class Endpoint:
             return grpc.insecure_channel(target, [("grpc.enable_http_proxy", 0), *options])
         if self.native.tls is None:
             return grpc.insecure_channel(self.netloc, options)
-        from ...client.transport.grpcio.channels import credentials_of
-
         return grpc.secure_channel(self.netloc, credentials_of(self.native.tls), options)
 
     def use(self) -> grpc.Channel:

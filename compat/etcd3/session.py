@@ -4,11 +4,12 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property, wraps
 from typing import Any, Concatenate, Final, NoReturn, Self
 
+lazy import grpc
+
 from ...client.channel.endpoint_view import ConnectivityState
 from ...client.endpoints import PathLike, Tls, active_isolation
 from ...client.runtime.flow import Metadata
 from . import exceptions, stubs
-from . import lazy_grpc as grpc
 from .calls import StubClient
 from .endpoints import Endpoint, grpc_options_of
 from .watch import Watcher

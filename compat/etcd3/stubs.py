@@ -5,6 +5,7 @@ from typing import Any, ClassVar, Final
 
 from ...protos import rpcs
 from .calls import StubClient
+lazy from ...client.transport.grpcio.channels import multi_callable
 
 _RPCS: Final = {rpc.path: rpc for rpc in rpcs.ALL}
 
@@ -24,8 +25,6 @@ class Stub:
         if isinstance(self._channel, StubClient):
             method = self._channel.stub_method(rpc)
         else:
-            from ...client.transport.grpcio.channels import multi_callable
-
             method = multi_callable(self._channel, rpc)
         setattr(self, name, method)  # cache it, so that later lookups skip __getattr__
         return method

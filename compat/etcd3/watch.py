@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, Self, TypeAlias
+lazy import logging
 
 from ...base import environment
 from ...client.arguments import plain_function, wait_seconds
@@ -294,6 +295,4 @@ def _run_callback(callback: Callback, outcome: Outcome) -> None:
     try:
         callback(outcome)
     except Exception, SystemExit:  # the other watches still need this thread
-        import logging
-
         logging.getLogger("etcd3.watch").exception("watch callback raised an exception")

@@ -4,32 +4,32 @@ Start with call.py, which defines a service and the context that it receives.
 """
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from ..member.member import Member
-    from .call import ClientBytes, HttpHandler, Method
+lazy from ..member.member import Member
+lazy from .auth import Auth
+lazy from .call import ClientBytes, HttpHandler, Method
+lazy from .cluster import Cluster
+lazy from .debug_vars import routes
+lazy from .downgrades import Downgrades
+lazy from .election import Election
+lazy from .gateway import Gateway
+lazy from .header import Headers
+lazy from .health import Health
+lazy from .http import Http
+lazy from .interceptor import guarded
+lazy from .kv import KV
+lazy from .lease import LeaseService
+lazy from .lock import Lock
+lazy from .maintenance import Maintenance
+lazy from .snapshots import Snapshots
+lazy from .wait_queue import WaitQueues
+lazy from .watch import Watch
 
 # The services are imported lazily, because the listener needs only the call module.
 
 
 def services(member: Member) -> Mapping[str, Method]:
     """Return the member's RPCs by path, each wrapped in the server interceptor."""
-    from .auth import Auth
-    from .cluster import Cluster
-    from .downgrades import Downgrades
-    from .election import Election
-    from .header import Headers
-    from .health import Health
-    from .interceptor import guarded
-    from .kv import KV
-    from .lease import LeaseService
-    from .lock import Lock
-    from .maintenance import Maintenance
-    from .snapshots import Snapshots
-    from .wait_queue import WaitQueues
-    from .watch import Watch
-
     settings, applier, store = member.settings, member.applier, member.store
     proposals, reads, access = member.proposals, member.reads, member.authenticator
     headers = Headers(member.cluster_id, member.raft, store)
@@ -84,15 +84,11 @@ def http_routes(
 
     ``is_ready`` reports whether the member has joined its cluster.
     """
-    from .http import Http
-
     return Http(member, methods, traffic, is_ready).routes()
 
 
 def debug_routes(member: Member) -> Mapping[str, HttpHandler]:
     """Return the handler for ``/debug/vars``, by path."""
-    from .debug_vars import routes
-
     return routes(member.raft)
 
 
@@ -100,8 +96,6 @@ def gateway_routes(
     member: Member, methods: Mapping[str, Method], is_ready: Callable[[], bool] = lambda: True
 ) -> Mapping[str, HttpHandler]:
     """Return the JSON gateway's handlers, by path. They respond with 503 until ``is_ready()``."""
-    from .gateway import Gateway
-
     tls = member.settings.tls
     by_certificate = tls is not None and tls.client_cert_auth
     return Gateway(

@@ -6,6 +6,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, Final
 
+lazy from grpc_health.v1 import health_pb2
+
 from ...protos.errors import Code, Refusal, Refused
 from ...protos.rpc import Rpc
 from ..services.proposals import Proposals
@@ -32,8 +34,6 @@ class Health:
         pauses_for_defragment: bool = False,
     ) -> None:
         """Create the service. ``failed`` is :meth:`.Member.failed`."""
-        from grpc_health.v1 import health_pb2  # imported lazily, because it is slow to load
-
         self._proposals = proposals
         self._failed = failed
         self._pauses_for_defragment = pauses_for_defragment

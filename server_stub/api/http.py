@@ -3,7 +3,7 @@
 import json
 from collections.abc import Awaitable, Callable, Mapping
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from ..apply.alarms import name_of
 from ..latencies import DISK_BOUNDS_SECONDS, Latencies
@@ -12,9 +12,7 @@ from ..raft.messages import NO_MEMBER
 from ..version import versions_of
 from . import probes
 from .call import ClientBytes, HttpHandler, HttpRequest, HttpResponse, Method
-
-if TYPE_CHECKING:
-    from .metrics import Metrics
+lazy from .metrics import Metrics
 
 _PLAIN_TEXT: Final = probes.PLAIN_TEXT
 
@@ -48,8 +46,6 @@ class Http:
     @cached_property
     def _metrics(self) -> Metrics:
         """The metrics, created on first use because ``prometheus_client`` is slow to import."""
-        from .metrics import Metrics
-
         return Metrics(
             self._member,
             self._methods,

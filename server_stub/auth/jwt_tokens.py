@@ -6,6 +6,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
+lazy import jwt
+lazy from cryptography.hazmat.primitives import serialization
+lazy from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+lazy from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+lazy from cryptography.x509 import load_pem_x509_certificate
+
 from ...base import environment
 from ...base.text.pem_files import Pem, PemError
 from ..config import JwtSettings
@@ -49,8 +55,6 @@ class SignedTokens:
 
     def sign(self, user: User) -> str:
         """Return a token for a user."""
-        import jwt
-
         claims = {
             "username": user.name,
             "revision": user.revision,
@@ -60,8 +64,6 @@ class SignedTokens:
 
     def user_of(self, token: str) -> User | None:
         """Return a token's user, or None if the token is invalid or expired."""
-        import jwt
-
         try:
             claims = jwt.decode(
                 token, self._verifying, [self._method], options={"verify_exp": False}
@@ -80,8 +82,6 @@ class SignedTokens:
 
 def bind_key(key: Any, method: str) -> Any:
     """Return a key in the form that PyJWT expects. Version 2.16 deprecates unbound keys."""
-    import jwt
-
     if not hasattr(jwt, "Key"):
         return key
     # Like etcd, accept any bytes as a secret, even if they look like a PEM file
@@ -129,10 +129,6 @@ def _read(option: str, path: Path | None) -> bytes | None:
 
 def _parse_key(settings: JwtSettings, option: str, data: bytes) -> Any:
     """Parse a key and check that it suits the method. A public key may be in a certificate."""
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-    from cryptography.x509 import load_pem_x509_certificate
-
     is_private = option == "priv-key"
     path = settings.private_key_file if is_private else settings.public_key_file
     pem = Pem.parse(option, str(path), data)
@@ -166,7 +162,5 @@ def _parse_key(settings: JwtSettings, option: str, data: bytes) -> Any:
 
 
 def _der_bytes(public_key: Any) -> bytes:
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-
     encoded: bytes = public_key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     return encoded

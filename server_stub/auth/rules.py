@@ -13,6 +13,8 @@ from collections.abc import Sequence
 from operator import attrgetter
 from typing import Final, TypeAlias
 
+lazy import bcrypt
+
 from ...protos import etcdserverpb as pb
 from ...protos.authpb import Permission
 from ...protos.errors import NO_PASSWORD_USER, Code, Refusal, Refused
@@ -135,8 +137,6 @@ def _hash_plaintext(password: bytes, name: str, revision: int) -> bytes:
     This blocks the apply loop, as it does in etcd. The salt is derived from the entry, so that
     replaying the log gives the same record.
     """
-    import bcrypt
-
     if len(password) > MAX_PASSWORD_BYTES:
         raise Refused(NO_PASSWORD_USER)
     digest = hashlib.sha256(b"%d %b" % (revision, encode_name(name))).hexdigest()

@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, Final, overload
+lazy from textwrap import TextWrapper
 
 from . import values
 
@@ -112,8 +113,6 @@ class Flag[T]:
 
     def usage(self) -> list[str]:
         """Return the flag's lines in ``--help``, wrapped at 80 columns."""
-        from textwrap import TextWrapper  # only help needs it
-
         if self.support is Support.REJECTED:
             about = f"Not supported: {self.reason}."
         elif self.support is Support.IGNORED:

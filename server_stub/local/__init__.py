@@ -17,32 +17,12 @@ the bundled server by default. Pass ``binary=`` to run a real etcd with the same
 Names are imported lazily, because every pytest run imports the plugin in this package.
 """
 
-from typing import TYPE_CHECKING
-
-from ...base.lazy import lazy_attributes
-
-if TYPE_CHECKING:
-    from .base_member import AnyMember as AnyMember
-    from .calls import CallFailed as CallFailed
-    from .calls import MemberStatus as MemberStatus
-    from .cluster import LocalCluster as LocalCluster
-    from .errors import LocalMemberError as LocalMemberError
-    from .fault_proxy import FaultProxy as FaultProxy
-    from .in_process_member import InProcessMember as InProcessMember
-    from .ports import ReservedPorts as ReservedPorts
-    from .process_member import LocalMember as LocalMember
-
-_HOMES = {
-    "AnyMember": ".base_member",
-    "CallFailed": ".calls",
-    "FaultProxy": ".fault_proxy",
-    "InProcessMember": ".in_process_member",
-    "LocalCluster": ".cluster",
-    "LocalMember": ".process_member",
-    "LocalMemberError": ".errors",
-    "MemberStatus": ".calls",
-    "ReservedPorts": ".ports",
-}
-
-if not TYPE_CHECKING:
-    __getattr__, __dir__ = lazy_attributes(__name__, _HOMES)
+lazy from .base_member import AnyMember as AnyMember
+lazy from .calls import CallFailed as CallFailed
+lazy from .calls import MemberStatus as MemberStatus
+lazy from .cluster import LocalCluster as LocalCluster
+lazy from .errors import LocalMemberError as LocalMemberError
+lazy from .fault_proxy import FaultProxy as FaultProxy
+lazy from .in_process_member import InProcessMember as InProcessMember
+lazy from .ports import ReservedPorts as ReservedPorts
+lazy from .process_member import LocalMember as LocalMember

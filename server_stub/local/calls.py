@@ -7,19 +7,16 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from google.protobuf.message import Message
+lazy import grpc
 
 from ...protos.etcdserverpb import AuthenticateRequest, StatusRequest, StatusResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
 from .certificates import ClientSettings
 from .errors import LocalMemberError
-
-if TYPE_CHECKING:
-    import grpc
-
 
 _LOGIN_REQUIRED_CODES: Final = ("INVALID_ARGUMENT", "UNAUTHENTICATED")
 """The status codes for a missing token and for an invalid one."""
@@ -170,8 +167,6 @@ def call[Request: Message, Reply: Message](
     tls: ClientSettings | None = None,
 ) -> Reply:
     """Send a unary RPC to one member. Raises ``CallFailed``."""
-    import grpc
-
     metadata = (("token", token),) if token else ()
     try:
         channel = _channel(endpoint, tls)
@@ -188,8 +183,6 @@ def call[Request: Message, Reply: Message](
 
 
 def _channel(endpoint: str, tls: ClientSettings | None) -> grpc.Channel:
-    import grpc
-
     options = (("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0))
     if not tls:
         return grpc.insecure_channel(endpoint, options)

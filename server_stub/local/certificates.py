@@ -9,6 +9,7 @@ from typing import Final, TypedDict
 
 from ..extras import how_to_install
 from .errors import LocalMemberError
+lazy from ..self_signed import generate_chain
 
 _MUTUAL_TLS_FLAGS: Final = frozenset({"--client-cert-auth", "--client-cert-auth=true"})
 
@@ -32,8 +33,6 @@ class Certificates:
     """
 
     def __init__(self, flags: Sequence[str], *, for_peers: bool) -> None:
-        from ..self_signed import generate_chain
-
         try:
             contents = generate_chain()
         except ModuleNotFoundError as missing:

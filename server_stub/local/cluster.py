@@ -6,7 +6,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from itertools import permutations
 from pathlib import Path
 from types import EllipsisType
-from typing import TYPE_CHECKING, Final, Self
+from typing import Final, Self
 
 from .base_member import READY_SECONDS, STATUS_SECONDS, AnyMember, MemberSettings
 from .calls import CallFailed, Login, MemberStatus, status_of, statuses_of
@@ -19,9 +19,7 @@ from .ports import HOST, ReservedPorts, reserve_pairs
 from .process_member import LocalMember
 from .proxy import check_delay
 from .startable import Startable
-
-if TYPE_CHECKING:
-    from .network import Link, Network
+lazy from .network import Link, Network
 
 DEFAULT_SIZE: Final = 3
 LEADER_SECONDS: Final = 20.0
@@ -586,8 +584,6 @@ class LocalCluster(Startable):
             self._network.remove(name)
 
     def _make_network(self) -> Network:
-        from .network import Network
-
         assert self._loop is not None
         network = Network(self._loop, lambda: self._ids, self._pids)
         self._cleanup.callback(network.close)

@@ -5,17 +5,16 @@ import concurrent.futures
 import logging
 import threading
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final, Unpack
+from typing import Final, Unpack
 
 from ... import server_stub
 from ..extras import how_to_install
 from .base_member import STOP_SECONDS, AnyMember, MemberSettings
 from .errors import LocalMemberError
 from .loop_thread import LoopThread
-
-if TYPE_CHECKING:
-    from ..config import Settings
-    from ..server import Server
+lazy from ..config import FlagError, Settings, parse
+lazy from ..race import completes
+lazy from ..server import Server
 
 GRACE_SECONDS: Final = 3.0
 """The time that in-flight requests get to finish after ``stop``, as in a server process."""
@@ -67,8 +66,6 @@ class InProcessMember(AnyMember):
         Raises:
             LocalMemberError: The member is already running, or a flag is invalid.
         """
-        from ..config import FlagError, parse
-
         if self.is_alive:
             raise LocalMemberError(f"member {self.name} is already running")
         try:
@@ -215,9 +212,6 @@ class _Run:
         self._stop.set()
 
     async def _run(self, settings: Settings) -> None:
-        from ..race import completes
-        from ..server import Server
-
         server = Server(settings)
         if not await completes(server.start(), before=self._stop.wait()):
             return

@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from google.protobuf.message import Message
+lazy from tenacity import Retrying, retry_if_exception, stop_after_delay, wait_fixed
 
 from ...protos import errors
 from ...protos.etcdserverpb import (
@@ -113,8 +114,6 @@ class Membership:
         the change was applied, and None otherwise.
         """
         # Imported lazily to speed up startup. Most clusters never change their membership.
-        from tenacity import Retrying, retry_if_exception, stop_after_delay, wait_fixed
-
         may_have_applied = False
 
         def attempt() -> T:

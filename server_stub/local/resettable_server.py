@@ -21,6 +21,10 @@ from ..extras import how_to_install
 from ..system import new_event_loop, raise_open_file_limit, spawn_options
 from .errors import LocalMemberError
 from .ports import HOST, ReservedPorts
+lazy from ...protos.errors import Code, Refusal, Refused
+lazy from ..config import parse
+lazy from ..server import Server
+lazy from .baseline import Baseline
 
 _RESPONSE: Final = "response {}: "
 """Numbered, because an interrupted call leaves its response in the pipe."""
@@ -82,10 +86,6 @@ class ResettableServer:
 
 
 async def _serve(directory: str) -> None:
-    from ..config import parse
-    from ..server import Server
-    from .baseline import Baseline
-
     ports = ReservedPorts(2)
     url, peer_url = (f"http://{HOST}:{port}" for port in ports.numbers)
     flags = (
@@ -109,8 +109,6 @@ async def _serve(directory: str) -> None:
 
 def _reject_change(*_: object, **__: object) -> NoReturn:
     """Reject a membership change, because a second member would cost all later tests the quorum."""
-    from ...protos.errors import Code, Refusal, Refused
-
     text = "the test server's membership cannot change; use the etcd_cluster fixture"
     raise Refused(Refusal(Code.FAILED_PRECONDITION, text))
 

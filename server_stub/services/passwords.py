@@ -7,6 +7,8 @@ from concurrent.futures import Executor
 from functools import cached_property
 from typing import Final
 
+lazy import bcrypt
+
 from ...base import environment
 from ...protos.errors import TOO_MANY_REQUESTS, Code, Refusal, Refused
 from ..auth.names import encode_name
@@ -37,14 +39,10 @@ class Passwords:
     @cached_property
     def _dummy_hash(self) -> bytes:
         """A hash for unknown users, so that timing does not reveal which users exist."""
-        import bcrypt
-
         return bcrypt.hashpw(os.urandom(16).hex().encode(), bcrypt.gensalt(self._cost))
 
     async def hashed(self, password: str) -> bytes:
         """Return a new hash, or raise ``Refused`` with TOO_LONG or TOO_MANY_REQUESTS."""
-        import bcrypt
-
         encoded = encode_name(password)
         if len(encoded) > MAX_PASSWORD_BYTES:
             raise Refused(TOO_LONG)
@@ -57,8 +55,6 @@ class Passwords:
         Raises:
             Refused: Too many hash operations are pending.
         """
-        import bcrypt
-
         encoded = encode_name(password)[:MAX_PASSWORD_BYTES]  # bcrypt ignores the rest
 
         def compare() -> bool:

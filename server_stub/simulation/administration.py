@@ -1,16 +1,14 @@
 """An operator's changes to a cluster. Each change runs on the leader and is idempotent."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from ...protos import errors
 from ...protos.errors import Code, Refused
 from ...protos.etcdserverpb import CompactionRequest, InternalRaftRequest
 from ..auth.user import MEMBER
-
-if TYPE_CHECKING:
-    from ..cluster.membership import ClusterMember
-    from ..member.member import Member
+lazy from ..cluster.membership import ClusterMember
+lazy from ..member.member import Member
 
 _TRANSFER_SECONDS: Final = 3.0
 _TRANSIENT: Final = (

@@ -5,7 +5,7 @@ from collections.abc import Callable, Coroutine, Iterator, Sequence
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Self
 
 from ...protos.errors import Refused
 from ..local.cluster import CHANGE_SECONDS, LEADER_SECONDS, REMOVED_SECONDS
@@ -18,10 +18,7 @@ from .member import SimulatedMember
 from .meter import Received
 from .network_loop import NetworkLoop
 from .topology import Topology
-
-if TYPE_CHECKING:
-    from ..member.member import Member
-
+lazy from ..member.member import Member
 
 _POLL_SECONDS: Final = 0.02
 _RETRY_SECONDS: Final = 0.1

@@ -6,7 +6,7 @@ import shutil
 from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Self
 
 from ... import server_stub
 from ...base import environment
@@ -22,11 +22,12 @@ from .host import SimulatedHost, check_seconds
 from .meter import MemberMeter, Received
 from .network_loop import NetworkLoop
 from .process import HostProcess
-
-if TYPE_CHECKING:  # the server's dependencies are optional, so it is imported at launch
-    from ..config import Settings
-    from ..member.member import Member
-    from ..server import Server
+lazy from ..config import FlagError, Settings, parse
+lazy from ..config.restore_command import RestoreRequest
+lazy from ..member.member import Member
+lazy from ..member.restore import RestoreError, restore
+lazy from ..process import EXPECTED_ERRORS
+lazy from ..server import Server
 
 CLIENT_PORT: Final = 2379
 PEER_PORT: Final = 2380
@@ -252,8 +253,6 @@ class SimulatedMember(SimulatedHost):
 
     def _settings(self) -> Settings:
         _load_server()
-        from ..config import FlagError, parse
-
         flags = (
             f"--name={self.name}",
             f"--data-dir={self._directory}",
@@ -277,9 +276,6 @@ class SimulatedMember(SimulatedHost):
 
     async def _restore(self, snapshot: Path, bump_revision: int) -> None:
         """Create the data of a wiped member from a snapshot."""
-        from ..config.restore_command import RestoreRequest
-        from ..member.restore import RestoreError, restore
-
         await self._prepare_directory(self._run)
         settings = self._settings()
         request = RestoreRequest(
@@ -305,9 +301,6 @@ class SimulatedMember(SimulatedHost):
         stopping: asyncio.Event,
     ) -> None:
         """Run the member's process until it exits."""
-        from ..process import EXPECTED_ERRORS
-        from ..server import Server
-
         METER.set(self._meter)
         fields = {}
         try:

@@ -4,14 +4,13 @@ import asyncio
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from itertools import chain, repeat
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .capacity import Capacity, Cpu
 from .process import HostProcess
 from .transport import SimulatedTransport
-
-if TYPE_CHECKING:
-    from ...protos.rpc import Rpc
+lazy from ...protos.rpc import Rpc
+lazy from ..api.interceptor import is_local
 
 
 @dataclass
@@ -72,8 +71,6 @@ class MemberMeter:
             each.rpcs[rpc.name] += 1
         if self.capacity is None:
             return None
-        from ..api.interceptor import is_local  # the server's dependencies are optional
-
         if rpc.client_streaming:
             return self._cpu.run(self.capacity.stream_seconds)
         if is_local(rpc, request):

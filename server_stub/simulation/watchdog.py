@@ -12,6 +12,7 @@ from contextlib import suppress
 from itertools import takewhile
 from types import FrameType
 from typing import Final
+lazy from ctypes import c_ulong, py_object, pythonapi
 
 from ...base.environment import SimulationError
 
@@ -106,8 +107,6 @@ def format_stack(thread: threading.Thread) -> str:
 def raise_in(thread: threading.Thread, error: type[BaseException]) -> None:
     """Raise an exception in a thread as soon as it runs Python code, which ends a busy loop."""
     with suppress(ImportError):  # some builds have no ctypes
-        from ctypes import c_ulong, py_object, pythonapi
-
         pythonapi.PyThreadState_SetAsyncExc(c_ulong(thread.ident or 0), py_object(error))
 
 

@@ -6,7 +6,7 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import dataclass
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import click
 
@@ -22,9 +22,18 @@ from ...session import Session, with_session
 from ...signals import interrupt_on_shutdown
 from ..screen import wants_json
 from . import browser
-
-if TYPE_CHECKING:
-    from .server import Server
+lazy from ....client.config import Config
+lazy from ....client.endpoints import Endpoint
+lazy from ....console.access.sessions import has_auth_enabled
+lazy from ....console.api import ConsoleConfig
+lazy from ....console.notes import Notes
+lazy from ....console.notes_file import notes_folder
+lazy from ....server_stub.local.cluster import LocalCluster
+lazy from ..models import load_models
+lazy from .server import Certificate, Server, listen
+lazy from .shop.faults import periodic_faults
+lazy from .shop.models import MODELS
+lazy from .shop.shop import Shop
 
 LOOPBACK: Final = "127.0.0.1"
 WILDCARD_ADDRESSES: Final = frozenset({"0.0.0.0", "::"})
@@ -142,13 +151,6 @@ def _check_installed(extras: str) -> None:
 
 def _serve_cluster(session: Session, options: Options) -> None:
     """Serve the console for the cluster that the connection flags select."""
-    from ....console.access.sessions import has_auth_enabled
-    from ....console.api import ConsoleConfig
-    from ....console.notes import Notes
-    from ....console.notes_file import notes_folder
-    from ..models import load_models
-    from .server import Certificate, Server, listen
-
     models = load_models(options.model)
     certificate = None
     if options.https_cert and options.https_key:
@@ -182,17 +184,6 @@ def _serve_cluster(session: Session, options: Options) -> None:
 
 def _serve_demo(out: Output, options: Options) -> None:
     """Start a local cluster with the sample shop, and serve the console for it."""
-    from ....client.config import Config
-    from ....client.endpoints import Endpoint
-    from ....console.api import ConsoleConfig
-    from ....console.notes import Notes
-    from ....server_stub.local.cluster import LocalCluster
-    from ..models import load_models
-    from .server import Server, listen
-    from .shop.faults import periodic_faults
-    from .shop.models import MODELS
-    from .shop.shop import Shop
-
     models = load_models(options.model)
     if taken := models.keys() & MODELS.keys():
         raise BadArguments(f"--demo already has an application {min(taken)!r}; use another name")

@@ -7,7 +7,7 @@ from dataclasses import asdict
 from pathlib import Path
 from shutil import get_terminal_size
 from textwrap import fill
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from uuid import uuid4
 
 import click
@@ -23,9 +23,7 @@ from ...session import Session, with_session
 from ...signals import Terminated, handling
 from ..screen import COLUMNS, truncate, wants_json
 from .load import READ, Load, Plan, Results
-
-if TYPE_CHECKING:
-    from .files import ResultFiles
+lazy from .files import ResultFiles
 
 PREFIX: Final = "__pinwheel/failover/"
 MAX_SECONDS: Final = 3600.0
@@ -116,11 +114,10 @@ def failover(
 
 def _result_files(directory: Path, plan: Plan) -> ResultFiles:
     try:
-        from .files import ResultFiles
+        return ResultFiles(directory, plan)
     except ModuleNotFoundError as missing:
         package = (missing.name or "").partition(".")[0]
         raise Failure(f"--output requires {package}: {install('bench')}") from missing
-    return ResultFiles(directory, plan)
 
 
 async def _measure(load: Load, plan: Plan) -> Results:

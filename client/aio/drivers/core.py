@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Concatenate, Self
+from typing import Any, Concatenate, Self
 
 from ....base.ordered_set import OrderedSet
 from ....protos.rpc import Rpc
@@ -19,11 +19,9 @@ from ...runtime.flow import Flow, Metadata, Series
 from ...streams.release import Backlog
 from ..release import drain
 from .runtime import AsyncRuntime
-
-if TYPE_CHECKING:
-    from ...core.claim_checks import ClaimChecks
-    from ...streams.stream import StreamMachine
-    from .pump import AsyncPump
+lazy from ...core.claim_checks import ClaimChecks
+lazy from ...streams.stream import StreamMachine
+lazy from .pump import AsyncPump
 
 
 class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
@@ -136,8 +134,6 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             await pump.join()
 
     def _new_claim_checks(self) -> ClaimChecks:
-        from ...core.claim_checks import ClaimChecks
-
         return ClaimChecks(self._own_caller, self._set_timer, self.runtime.spawn)
 
     def _set_timer(self, wake: Callable[[], None], moment: float | None) -> None:
@@ -154,6 +150,4 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         machine: StreamMachine[Any, Any],
         metadata: Metadata,
     ) -> AsyncPump[Any, Any]:
-        from .pump import AsyncPump
-
         return AsyncPump(self.runtime, caller, rpc, machine, metadata)

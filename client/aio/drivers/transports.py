@@ -8,6 +8,10 @@ from typing import Any, Protocol, TypeAlias
 from ...channel.endpoint_set import EndpointSet
 from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...config import Config
+lazy from ...transport.grpcio.async_driver import GrpcioTransport
+lazy from ...transport.grpcio.channels import channel_setup
+lazy from ...transport.http2.async_driver import Http2Transport
+lazy from ...transport.http2.setup import connection_setup
 
 InBackground: TypeAlias = Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
 
@@ -41,13 +45,7 @@ def make_transport(
     """
     endpoint_set: EndpointSet[Any]
     if name == "grpcio":
-        from ...transport.grpcio.async_driver import GrpcioTransport
-        from ...transport.grpcio.channels import channel_setup
-
         endpoint_set = EndpointSet(config, channel_setup)
         return GrpcioTransport(endpoint_set, in_background), endpoint_set
-    from ...transport.http2.async_driver import Http2Transport
-    from ...transport.http2.setup import connection_setup
-
     endpoint_set = EndpointSet(config, connection_setup)
     return Http2Transport(endpoint_set, in_background), endpoint_set

@@ -27,6 +27,7 @@ from ...recipes.configuration.selection import Selection
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ..recipe_core import AsyncRecipeCore, kv_of
 from .release_reader import ReleaseReader, newest_releases
+lazy from ...recipes.configuration.instances import check_references_kept
 
 
 class AsyncReleases:
@@ -493,8 +494,6 @@ class AsyncReleases:
 
     async def _check_references_kept(self, values: Mapping[str, Any]) -> None:
         """Raise InvalidArgument if the values would replace a secret reference with plaintext."""
-        from ...recipes.configuration.instances import check_references_kept
-
         parts = layers(self._layer.app, self._layer.env, self._inherits)
         releases = await ReleaseReader(self._kv, parts).read_active()
         active = (releases[each][1] for each in parts if each in releases)

@@ -5,6 +5,8 @@ from functools import partial
 from itertools import accumulate
 from typing import Any, Final, Literal
 
+lazy from grpc import ChannelCredentials
+
 from ....base import environment
 from ...arguments import Duration, required_seconds
 from ...endpoints import PathLike
@@ -21,8 +23,8 @@ from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import cleanup, run_blocking, shielded, sleep
 from ..recipe_core import AsyncRecipeCore, uses_test_server
-from . import lazy_grpc
 from .live_view import AsyncChanges, AsyncLiveView
+lazy from ..drivers.service_channel import AsyncServiceChannel
 
 START_SECONDS: Final = 1.0
 """Time to wait for etcd on opening when a cache file is available."""
@@ -116,11 +118,11 @@ class AsyncServices(AsyncLiveView[Instance]):
 
     def grpc_channel(
         self,
-        credentials: lazy_grpc.ChannelCredentials | None = None,
+        credentials: ChannelCredentials | None = None,
         options: Sequence[tuple[str, Any]] = (),
         *,
         authority: str | None = None,
-    ) -> lazy_grpc.AsyncServiceChannel:
+    ) -> AsyncServiceChannel:
         """Create a gRPC channel that balances calls round-robin across the live instances.
 
         Use the channel in ``async with``. While there are no instances, calls raise NoInstances.
@@ -135,9 +137,7 @@ class AsyncServices(AsyncLiveView[Instance]):
             A channel that works with any generated stub.
         """
         service = self._contents.service
-        return lazy_grpc.AsyncServiceChannel(
-            self._subscribe, service, credentials, options, authority
-        )
+        return AsyncServiceChannel(self._subscribe, service, credentials, options, authority)
 
     async def _subscribe(
         self, listener: Callable[[Iterable[Instance]], Awaitable[object]], seconds: float

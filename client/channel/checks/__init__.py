@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from ....balancers.budget import Budget, Work
 from ....balancers.timing import overdue_after
@@ -19,13 +19,12 @@ from ..history import History
 from ..subchannel import Subchannel
 from .health import check_quorum
 from .requests import Requests
-
-if TYPE_CHECKING:
-    from ...auth.login import Login
-    from ...auth.login_check import LoginChecks
-    from ...auth.readable_key import ReadableKey
-    from ...auth.token import Token
-    from ...auth.token_check import TokenChecks
+lazy from ...auth import login_check, readable_key, token_check
+lazy from ...auth.login import Login
+lazy from ...auth.login_check import LoginChecks
+lazy from ...auth.readable_key import ReadableKey
+lazy from ...auth.token import Token
+lazy from ...auth.token_check import TokenChecks
 
 CHECK_TIMEOUT_SECONDS: Final = 30.0
 """The timeout of a check. A member that is busy accepting a fleet's connections responds late, and
@@ -65,8 +64,6 @@ class Checks:
         self.logins: LoginChecks | None = None
         readable: ReadableKey | None = None
         if login:
-            from ...auth import login_check, readable_key, token_check
-
             self.tokens = token_check.TokenChecks(
                 login, dispatcher, budget, metadata, history.suspect
             )

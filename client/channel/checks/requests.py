@@ -4,7 +4,7 @@ Each rejection counts toward etcd's alert on failed requests. A learner rejects 
 Status, so a known learner gets only Status, which also reveals its promotion.
 """
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from ....protos import errors as table
 from ....protos import etcdserverpb as pb
@@ -16,11 +16,9 @@ from ...runtime.dispatcher import Dispatcher
 from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Sleep
 from ...server_profile import Profile, profile_of
 from ..subchannel import Subchannel
-
-if TYPE_CHECKING:
-    from ...auth.login import Login
-    from ...auth.readable_key import ReadableKey
-    from ...auth.token import Token
+lazy from ...auth.login import Login
+lazy from ...auth.readable_key import ReadableKey
+lazy from ...auth.token import Token
 
 SETTLE_SECONDS: Final = 0.1
 """The time in which a new token reaches the members of a healthy cluster."""
@@ -35,8 +33,8 @@ class Requests(NamedTuple):
     """The timeout of each request."""
     dispatcher: Dispatcher
     has_certificate: bool
-    login: Login | None = None
-    readable: ReadableKey | None = None
+    login: "Login | None" = None
+    readable: "ReadableKey | None" = None
 
     def send(self, rpc: Rpc[Any, Any], metadata: Metadata = (), **fields: Any) -> Send:
         """Return the step for a request with these fields."""

@@ -13,6 +13,8 @@ Key layout::
 from collections.abc import Callable
 from typing import Any
 
+lazy from .handler import create_handler
+
 
 def handler_factory() -> Callable[[Any], Any]:
     """Return the handler factory. torch calls this function through its entry point.
@@ -24,6 +26,4 @@ def handler_factory() -> Callable[[Any], Any]:
 
 
 def _create_handler(parameters: Any) -> Any:
-    from .handler import create_handler
-
     return create_handler(parameters)

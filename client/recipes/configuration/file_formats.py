@@ -4,10 +4,15 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+lazy from tomli_w import dumps
+
 from ....base.text.nesting import parse_toml
 from ...formats.json_file import read_json
 from ...formats.suffixes import Format
 from .values import all_values
+lazy from ...formats.yaml_file import read_yaml, write_yaml
+lazy from .env_file import read_env, write_env
+lazy from .properties_file import read_properties, write_properties
 
 
 def parse(
@@ -20,17 +25,11 @@ def parse(
         case "toml":
             return [parse_toml(text)], ()
         case "yaml":
-            from ...formats.yaml_file import read_yaml
-
             documents, warnings = read_yaml(text)
             return [each for each in documents if each is not None], warnings
         case "env":
-            from .env_file import read_env
-
             return [read_env(text, use_environment=use_environment)], ()
         case "properties":
-            from .properties_file import read_properties
-
             return read_properties(text)
 
 
@@ -40,21 +39,13 @@ def serialize(values: Mapping[str, Any], file_format: Format) -> str:
         case "json" | "jsonc":
             return json.dumps(values, ensure_ascii=False, indent=2) + "\n"
         case "toml":
-            from tomli_w import dumps
-
             for path, value in all_values(values):
                 if value is None:
                     raise ValueError(f"{path} is null, which TOML cannot hold")
             return dumps(values)
         case "yaml":
-            from ...formats.yaml_file import write_yaml
-
             return write_yaml(values)
         case "env":
-            from .env_file import write_env
-
             return write_env(values)
         case "properties":
-            from .properties_file import write_properties
-
             return write_properties(values)

@@ -13,6 +13,8 @@ from ...errors import InvalidArgument, SettingsError
 from ..mirroring.decoding import adapter, is_typed_dict
 from .dotted_names import name_with_dots
 from .values import Section, below, is_reference
+lazy from .base_settings import SettingsAdapter
+lazy from .instances import values_of_instance, values_of_typed_dict
 
 Values: TypeAlias = Mapping[str, Any] | object
 """The settings to publish: a mapping, or an instance of the model."""
@@ -30,8 +32,6 @@ def model_adapter(model: type[Any]) -> Any:
     """Return a pydantic TypeAdapter that validates stored settings. Raises InvalidArgument."""
     library = sys.modules.get("pydantic_settings")  # Only its models need it to be installed.
     if library is not None and library.BaseSettings in getattr(model, "__mro__", ()):
-        from .base_settings import SettingsAdapter
-
         return SettingsAdapter(model)
     return adapter(model)
 
@@ -78,8 +78,6 @@ class StoredModel:
         Raises InvalidArgument for any other object, and for an instance that cannot be stored.
         """
         if self.is_instance(given):
-            from .instances import values_of_instance  # it needs pydantic, as a model does
-
             assert self._adapter is not None
             return values_of_instance(self._adapter, given)
         if not isinstance(given, Mapping):
@@ -88,8 +86,6 @@ class StoredModel:
                 f"values must be a mapping or {accepted}; got {type(given).__name__}"
             )
         if is_typed_dict(self._class):
-            from .instances import values_of_typed_dict
-
             return dict(values_of_typed_dict(given))
         return given
 

@@ -24,6 +24,7 @@ from collections.abc import Iterator, Mapping, Set
 from enum import Enum
 from functools import reduce
 from typing import Any, Final, TypeAlias
+lazy import pickle
 
 from ...errors import InvalidArgument
 from .values import SECRET, Section, below, is_reference, references
@@ -100,8 +101,7 @@ def private_copy(secret: Any) -> Any:
     if kind in (list, tuple):
         return kind(map(private_copy, secret))
     if kind in (str, bytes, int, float):
-        import pickle  # copy.deepcopy() returns an immutable object itself
-
+        # copy.deepcopy() returns an immutable object itself
         return pickle.loads(pickle.dumps(secret))
     return secret
 

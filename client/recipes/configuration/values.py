@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, NoReturn
+lazy import json
 
 from ...errors import InvalidArgument
 from ...timestamps import as_text
@@ -128,8 +129,6 @@ def below(path: str, name: Any) -> str:
     """Append a name to a dotted path. As in TOML, a name that contains dots is quoted."""
     text = str(name)
     if "." in text or '"' in text:
-        import json
-
         text = json.dumps(text, ensure_ascii=False)
     return f"{path}.{text}" if path else text
 
@@ -147,8 +146,6 @@ def all_values(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
 
 def same_names(values: Mapping[str, Any]) -> str:
     """Describe the first two keys that collide in JSON, such as 8080 and "8080", if any."""
-    import json
-
     seen: set[int] = set()  # YAML aliases may repeat a section many times.
     pending: list[tuple[str, Any]] = [("", values)]
     for path, container in pending:

@@ -4,6 +4,8 @@ from collections.abc import Callable
 from dataclasses import is_dataclass
 from typing import Any, TypeAlias, TypeVar, cast, get_origin
 
+lazy from pydantic import PydanticUserError, TypeAdapter
+
 from ....base.extras import install
 from ...arguments import plain_function
 from ...errors import InvalidArgument
@@ -58,10 +60,8 @@ def is_typed_dict(wanted: Any) -> bool:
 def adapter(wanted: Any) -> Any:
     """Return a pydantic TypeAdapter for a type. Raises InvalidArgument."""
     try:
-        from pydantic import PydanticUserError, TypeAdapter
+        return TypeAdapter(wanted)
     except ImportError:
         raise InvalidArgument(f"{wanted!r} requires pydantic: {install('settings')}") from None
-    try:
-        return TypeAdapter(wanted)
     except PydanticUserError as error:
         raise InvalidArgument(f"{wanted!r} cannot be used: {error.message}") from None

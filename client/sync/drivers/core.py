@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from math import inf
 from sys import is_finalizing
-from typing import TYPE_CHECKING, Any, Concatenate, Final, Self
+from typing import Any, Concatenate, Final, Self
 
 from ....base.ordered_set import OrderedSet
 from ....protos.rpc import Rpc
@@ -28,11 +28,11 @@ from ...streams.release import RELEASE_SECONDS, Backlog
 from ..release import drain
 from .runtime import SyncRuntime
 from .transports import reusing_setups
-
-if TYPE_CHECKING:
-    from ...core.claim_checks import ClaimChecks
-    from ...streams.stream import StreamMachine
-    from .pump import SyncPump
+lazy from ... import stored_json
+lazy from ...core.claim_checks import ClaimChecks
+lazy from ...interceptors import exactly_once
+lazy from ...streams.stream import StreamMachine
+lazy from .pump import SyncPump
 
 
 class SyncCore(ClientCore["SyncPump[Any, Any]"]):
@@ -153,9 +153,6 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             )
             with reusing_setups(endpoint_set):
                 self._reentrant_cores[reentrancy.SHUTDOWN_DEPTH + 1] = self.duplicate(config)
-            from ... import stored_json
-            from ...interceptors import exactly_once
-
             shutdown.save_modules(stored_json, exactly_once)
             self.shared.load_unary()
 
@@ -230,8 +227,6 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
 
     def _new_claim_checks(self) -> ClaimChecks:
         """Create checks that keep a thread, so that claims survive the process's thread limit."""
-        from ...core.claim_checks import ClaimChecks
-
         workers = self.runtime.new_workers(lambda: checks.has_claims)
         spawn = partial(self.runtime.spawn_on, workers)
         checks: ClaimChecks = ClaimChecks(self._own_caller, self._set_timer, spawn, workers.reserve)
@@ -248,8 +243,6 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         machine: StreamMachine[Any, Any],
         metadata: Metadata,
     ) -> SyncPump[Any, Any]:
-        from .pump import SyncPump
-
         return SyncPump(self.runtime, caller, rpc, machine, self._timers, metadata)
 
 

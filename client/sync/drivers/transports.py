@@ -12,6 +12,10 @@ from ...config import Config
 from ...endpoints import Endpoint
 from ...runtime.green_threads import check_threads
 from ...runtime.workers import Workers
+lazy from ...transport.grpcio.channels import channel_setup
+lazy from ...transport.grpcio.thread_driver import GrpcioTransport
+lazy from ...transport.http2.setup import connection_setup
+lazy from ...transport.http2.thread_driver import Http2Transport
 
 InBackground: TypeAlias = Callable[[Callable[[], None]], None]
 
@@ -65,14 +69,8 @@ def make_transport(
     check_threads()
     endpoint_set: EndpointSet[Any]
     if name == "grpcio":
-        from ...transport.grpcio.channels import channel_setup
-        from ...transport.grpcio.thread_driver import GrpcioTransport
-
         endpoint_set = EndpointSet(config, _unless_reused(channel_setup))
         return GrpcioTransport(endpoint_set, in_background, workers), endpoint_set
-    from ...transport.http2.setup import connection_setup
-    from ...transport.http2.thread_driver import Http2Transport
-
     endpoint_set = EndpointSet(config, _unless_reused(connection_setup))
     return Http2Transport(endpoint_set, in_background, look_up), endpoint_set
 

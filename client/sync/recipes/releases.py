@@ -28,6 +28,7 @@ from ...recipes.configuration.selection import Selection
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ..recipe_core import RecipeCore, kv_of
 from .release_reader import ReleaseReader, newest_releases
+lazy from ...recipes.configuration.instances import check_references_kept
 
 
 class Releases:
@@ -494,8 +495,6 @@ class Releases:
 
     def _check_references_kept(self, values: Mapping[str, Any]) -> None:
         """Raise InvalidArgument if the values would replace a secret reference with plaintext."""
-        from ...recipes.configuration.instances import check_references_kept
-
         parts = layers(self._layer.app, self._layer.env, self._inherits)
         releases = ReleaseReader(self._kv, parts).read_active()
         active = (releases[each][1] for each in parts if each in releases)

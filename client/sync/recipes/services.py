@@ -6,6 +6,8 @@ from functools import partial
 from itertools import accumulate
 from typing import Any, Final, Literal
 
+lazy from grpc import ChannelCredentials
+
 from ....base import environment
 from ...arguments import Duration, required_seconds
 from ...endpoints import PathLike
@@ -22,8 +24,8 @@ from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.waiting import cleanup, run_blocking, shielded, sleep
 from ..recipe_core import RecipeCore, uses_test_server
-from . import lazy_grpc
 from .live_view import Changes, LiveView
+lazy from ..drivers.service_channel import ServiceChannel
 
 START_SECONDS: Final = 1.0
 """Time to wait for etcd on opening when a cache file is available."""
@@ -117,11 +119,11 @@ class Services(LiveView[Instance]):
 
     def grpc_channel(
         self,
-        credentials: lazy_grpc.ChannelCredentials | None = None,
+        credentials: ChannelCredentials | None = None,
         options: Sequence[tuple[str, Any]] = (),
         *,
         authority: str | None = None,
-    ) -> lazy_grpc.ServiceChannel:
+    ) -> ServiceChannel:
         """Create a gRPC channel that balances calls round-robin across the live instances.
 
         Use the channel in ``with``. While there are no instances, calls raise NoInstances.
@@ -136,7 +138,7 @@ class Services(LiveView[Instance]):
             A channel that works with any generated stub.
         """
         service = self._contents.service
-        return lazy_grpc.ServiceChannel(self._subscribe, service, credentials, options, authority)
+        return ServiceChannel(self._subscribe, service, credentials, options, authority)
 
     def _subscribe(
         self, listener: Callable[[Iterable[Instance]], object], seconds: float

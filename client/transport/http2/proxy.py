@@ -1,10 +1,9 @@
 """Tunneling through an HTTP proxy with CONNECT (RFC 9110, 9.3.6)."""
 
 from collections.abc import Generator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-if TYPE_CHECKING:
-    from ...config_sources.proxy import Proxy
+lazy from ...config_sources.proxy import Proxy
 
 _MAX_BYTES: Final = 16 * 1024
 _END: Final = b"\r\n\r\n"

@@ -2,7 +2,9 @@
 
 import os
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
+lazy import ssl
+lazy from importlib.util import find_spec
 
 from ....base import environment
 from ....protos.rpc import Rpc
@@ -13,13 +15,11 @@ from ...errors import ConfigError
 from ...paths import full_path
 from ...runtime.addresses import Address
 from .request_heads import RequestHeads
-
-if TYPE_CHECKING:
-    import ssl
-
-    from ...config_sources.proxy import Proxy
-    from ...endpoints import Tls as TlsFiles
-    from .tls import Tls
+lazy from ....base.text.pem_files import trust
+lazy from ...config_sources.proxy import Proxy, parse_proxy
+lazy from ...endpoints import Tls as TlsFiles
+lazy from ..certificates import read_certificates
+lazy from .tls import Tls
 
 
 class ConnectionSetup(NamedTuple):
@@ -32,8 +32,8 @@ class ConnectionSetup(NamedTuple):
     """The ``:authority`` header of requests."""
     server_name: str
     """The name that the server's certificate must match. Empty without TLS."""
-    tls: ssl.SSLContext | None
-    proxy: Proxy | None
+    tls: "ssl.SSLContext | None"
+    proxy: "Proxy | None"
     connect_seconds: float
     keepalive_seconds: float | None
     keepalive_timeout_seconds: float
@@ -56,8 +56,6 @@ class ConnectionSetup(NamedTuple):
         """Return the TLS layer for a new connection, or None for plaintext."""
         if self.tls is None:
             return None
-        from .tls import Tls
-
         return Tls(self.tls, self.server_name)
 
     def max_bytes(self, rpc: Rpc[Any, Any]) -> int:
@@ -92,7 +90,7 @@ def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
         authority=name or ("localhost" if is_unix else address),
         server_name="" if tls is None else tls_name(name or host),
         tls=None if tls is None else _context(tls),
-        proxy=None if config.proxy is None or is_unix else _proxy(config.proxy),
+        proxy=None if config.proxy is None or is_unix else parse_proxy(config.proxy),
         connect_seconds=config.connect_timeout,
         keepalive_seconds=config.keepalive_time,
         keepalive_timeout_seconds=config.keepalive_timeout,
@@ -100,21 +98,11 @@ def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
     )
 
 
-def _proxy(url: str) -> Proxy:
-    from ...config_sources.proxy import parse_proxy
-
-    return parse_proxy(url)
-
-
 _ROOTS_VARIABLE: Final = "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"
 
 
 def _context(files: TlsFiles) -> ssl.SSLContext:
-    import ssl
-
-    from ..certificates import read_certificates
-    from . import tls as _  # noqa: F401, so that no connection has to import it
-
+    _ = Tls  # imported now, so that no connection has to import it
     pems = read_certificates(files)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -132,8 +120,6 @@ def _context(files: TlsFiles) -> ssl.SSLContext:
 
 
 def _load_authorities(context: ssl.SSLContext, ca: bytes | None) -> None:
-    from ....base.text.pem_files import trust
-
     variable = os.environ.get(_ROOTS_VARIABLE) if ca is None else None
     try:
         if ca is not None:
@@ -151,8 +137,6 @@ def _load_authorities(context: ssl.SSLContext, ca: bytes | None) -> None:
 
 def _grpcio_ca_bundles() -> Iterable[str]:
     """Yield the CA bundle that ships with grpcio. Minimal container images have no other."""
-    from importlib.util import find_spec
-
     found = find_spec("grpc")
     for folder in (found and found.submodule_search_locations) or ():
         path = os.path.join(folder, "_cython", "_credentials", "roots.pem")

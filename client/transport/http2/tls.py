@@ -7,11 +7,7 @@ a truncated connection from a cleanly closed one.
 import ssl
 from typing import Final
 
-from ...runtime import shutdown
-
 _READ_BYTES: Final = 64 * 1024
-
-shutdown.keep_importable(__name__)
 
 
 class Tls:
