@@ -6,7 +6,7 @@ command. click does neither, so every command derives from :class:`GoFlags`.
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 lazy from difflib import get_close_matches
 
 import click
@@ -21,13 +21,8 @@ lazy from .output.output import FORMATS
 ETCDCTL: Final = "etcdctl"
 """The program name under which the CLI acts as a drop-in replacement for etcdctl."""
 
-if TYPE_CHECKING:
-    _SecondsType = click.ParamType[float]
-else:
-    _SecondsType = click.ParamType  # not generic in older versions of click
 
-
-class Duration(_SecondsType):
+class Duration(click.ParamType[float]):
     """A Go duration such as ``1m30s`` or ``500ms``, converted to seconds."""
 
     name = "duration"

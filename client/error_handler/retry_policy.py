@@ -62,9 +62,7 @@ def to_retry_policy(value: RetryPolicyLike | None) -> RetryPolicy | None:
         return value
     if isinstance(value, BaseRetrying):
         # tenacity's default is not to wait, which would flood a cluster that is recovering
-        wait: Any = value.wait
-        if not wait or isinstance(wait, wait_none):  # older releases keep None and 0 as they are
-            wait = None
+        wait = None if isinstance(value.wait, wait_none) else value.wait
         return RetryPolicy(wait=wait, stop=value.stop, before_sleep=value.before_sleep)
     raise InvalidArgument(
         f"retry_policy must be a RetryPolicy or a tenacity.Retrying; got {value!r}"

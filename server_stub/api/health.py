@@ -41,11 +41,10 @@ class Health:
         self._is_fenced = False
         self._changed = asyncio.Event()
         """Set and then replaced whenever the server pauses or resumes serving."""
-        self._messages: Any = health_pb2
 
     def methods(self) -> tuple[Method, ...]:
         """Return the service's RPCs."""
-        pb = self._messages
+        pb = health_pb2
         path = "/grpc.health.v1.Health/"
         check: Rpc[Any, Any] = Rpc(path + "Check", pb.HealthCheckRequest, pb.HealthCheckResponse)
         watch: Rpc[Any, Any] = Rpc(
@@ -74,18 +73,18 @@ class Health:
         """Return the serving status."""
         if request.service != WHOLE_SERVER:
             raise Refused(UNKNOWN_SERVICE)
-        return self._messages.HealthCheckResponse(status=self._status())
+        return health_pb2.HealthCheckResponse(status=self._status())
 
     async def List(self, request: Any, call: Call) -> Pieces:
         """Return the status of every service. The only entry is the whole server."""
-        status = self._messages.HealthCheckResponse(status=self._status()).SerializeToString()
+        status = health_pb2.HealthCheckResponse(status=self._status()).SerializeToString()
         return Pieces([_field(1, _field(1, WHOLE_SERVER.encode()) + _field(2, status))])
 
     async def Watch(self, request: Any, call: Call) -> AsyncIterator[Any]:
         """Stream the current serving status and every change to it."""
         if request.service != WHOLE_SERVER:
-            status = self._messages.HealthCheckResponse.SERVICE_UNKNOWN
-            yield self._messages.HealthCheckResponse(status=status)
+            status = health_pb2.HealthCheckResponse.SERVICE_UNKNOWN
+            yield health_pb2.HealthCheckResponse(status=status)
             await asyncio.Event().wait()
         failed = asyncio.ensure_future(self._end())
         try:
@@ -96,7 +95,7 @@ class Health:
                     await self._either(changed, failed)
                 else:
                     sent = status
-                    yield self._messages.HealthCheckResponse(status=status)
+                    yield health_pb2.HealthCheckResponse(status=status)
         finally:
             failed.cancel()
 
@@ -130,7 +129,7 @@ class Health:
         self._changed = asyncio.Event()
 
     def _status(self) -> Any:
-        response = self._messages.HealthCheckResponse
+        response = health_pb2.HealthCheckResponse
         serves = self._proposals.is_open and not self._is_paused and not self._is_fenced
         return response.SERVING if serves else response.NOT_SERVING
 

@@ -81,9 +81,7 @@ class SignedTokens:
 
 
 def bind_key(key: Any, method: str) -> Any:
-    """Return a key in the form that PyJWT expects. Version 2.16 deprecates unbound keys."""
-    if not hasattr(jwt, "Key"):
-        return key
+    """Return a key that is bound to its signing method, as PyJWT expects."""
     # Like etcd, accept any bytes as a secret, even if they look like a PEM file
     load = jwt.Key.from_secret if method.startswith(_HMAC) else jwt.Key.load
     return load(key, method)

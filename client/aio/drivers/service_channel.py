@@ -364,11 +364,7 @@ class _Attempts:
 
 
 class _MovableCall(grpc.aio.Call):
-    """The interface of a grpcio call for :class:`_Attempts`.
-
-    No method is ``async``: in older grpcio, closing any channel fails while a task runs a method of
-    a call that grpcio did not create.
-    """
+    """The interface of a grpcio call for :class:`_Attempts`."""
 
     arity: ClassVar[str]
 

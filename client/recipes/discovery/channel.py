@@ -309,13 +309,6 @@ class PresentChannels[C]:
             states = {self._state(use.channel, True) for use in self._rotation}
         return READY not in states and states != {FAILED}
 
-    def hold_one(self) -> ChannelUse[C] | None:
-        """Return a direct channel, if there is one, and keep it open until :meth:`end`."""
-        with self._lock:
-            if use := next(iter(self._rotation), None):
-                use.calls += 1
-            return use
-
     def channels(self) -> list[C]:
         """Return the channels that determine :meth:`state`."""
         with self._lock:

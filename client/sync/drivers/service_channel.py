@@ -11,7 +11,6 @@ import grpc
 from ....base import environment
 from ...recipes.discovery.channel import (
     FAILED,
-    MAX_POLL_SECONDS,
     RESOLVE_SECONDS,
     Arguments,
     CallRoute,
@@ -177,25 +176,10 @@ class _MultiCallable(ServiceMethod[grpc.Channel]):
 
     def _wait_for_connection(self, route: CallRoute[grpc.Channel]) -> None:
         """Wait as gRPC would: until a channel is ready, all have failed, or the call times out."""
-        started, watched = environment.monotonic(), None
-
-        def ignore(_: grpc.ChannelConnectivity) -> None:
-            pass
-
-        try:
-            for delay in poll_delays():
-                if not route.should_wait():
-                    return
-                # Older grpcio connects only while a thread waits inside it, as a subscription's
-                # does. A subscription delays close(), so give newer versions time to do without.
-                is_slow = environment.monotonic() - started > MAX_POLL_SECONDS
-                if is_slow and not watched and (watched := self._present.hold_one()):
-                    watched.channel.subscribe(ignore)
-                sleep(delay)
-        finally:
-            if watched:
-                watched.channel.unsubscribe(ignore)
-                self._present.end(watched)
+        for delay in poll_delays():
+            if not route.should_wait():
+                return
+            sleep(delay)
 
 
 def _was_not_sent(call: object, route: CallRoute[grpc.Channel]) -> bool:

@@ -300,7 +300,7 @@ def _translated(error: BaseException, closed: str) -> AttemptFailed | None:
         return AttemptFailed(Code.UNAVAILABLE, closed)
     if isinstance(error, asyncio.CancelledError) and _closed_under_call():
         return AttemptFailed(Code.CANCELLED, "the connection was closed")
-    if isinstance(error, KeyError):  # older grpc.aio raises it for an unknown status code
+    if isinstance(error, KeyError):  # grpc.aio raises it for an unknown status code
         return AttemptFailed(Code.UNKNOWN, f"unknown status code: {error}")
     return None
 
