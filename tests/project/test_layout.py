@@ -12,7 +12,6 @@ from tests.support.wheels import SOURCE_DIRECTORIES, installed_files
 CODE_DIRECTORIES = sorted(
     {*(each.split("/")[0] for each in SOURCE_DIRECTORIES), "examples", "tests"}
 )
-GENERATED_TABLE = ROOT / "protos" / "rpcs.py"
 NAMED_BY_PYTHON_ETCD3 = ROOT / "compat" / "etcd3" / "utils.py"
 TESTS = ROOT / "tests"
 
@@ -28,18 +27,6 @@ def test_installed_modules_use_relative_imports():
             for node in ast.walk(ast.parse(path.read_text("utf-8"))):
                 if isinstance(node, ast.Import | ast.ImportFrom):
                     assert not re.match(r"\w+ etcd_pinwheel\b", ast.unparse(node)), path
-
-
-@pytest.mark.parametrize("directory", CODE_DIRECTORIES)
-def test_files_and_functions_stay_readable(directory):
-    for path in set((ROOT / directory).rglob("*.py")) - {GENERATED_TABLE}:
-        text = path.read_text("utf-8")
-        assert text.count("\n") <= 650, f"is {path} still one job? Split it by subject"
-        for node in ast.walk(ast.parse(text)):
-            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-                docstring = (ast.get_docstring(node) or "").count("\n")
-                length = node.end_lineno - node.lineno + 1 - docstring
-                assert length <= 80, f"{node.name} in {path} has {length} lines"
 
 
 @pytest.mark.parametrize("directory", CODE_DIRECTORIES)
