@@ -1,5 +1,6 @@
 """Parsing and type checks for request bodies."""
 
+import builtins
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -43,7 +44,7 @@ class Fields:
         found: Mapping[str, Any] = self._get(dict, name, None)
         return found
 
-    def list(self, name: str, default: list[Any] | None = None) -> list[Any]:
+    def list(self, name: str, default: builtins.list[Any] | None = None) -> builtins.list[Any]:
         found: list[Any] = self._get(list, name, default)
         return found
 

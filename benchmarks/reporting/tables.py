@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-import rich.table
+from rich.table import Table as RichTable
 
 NARROW = 60
 """A first column of up to this many characters is not wrapped."""
@@ -27,8 +27,8 @@ class Table:
         cells = {row[column].lstrip("`") for row in self.rows} - {"never"}  # that is a duration
         return not column or any(cell[:1].isalpha() for cell in cells)
 
-    def rich(self) -> rich.table.Table:
-        table = rich.table.Table(title=self.title, caption=self.note or None, title_justify="left")
+    def rich(self) -> RichTable:
+        table = RichTable(title=self.title, caption=self.note or None, title_justify="left")
         for index, name in enumerate(self.header):
             longest_word = max((len(word) for word in name.split()), default=0)
             table.add_column(

@@ -16,6 +16,7 @@ from ...client.platforms import is_broken_pipe
 from ...protos import etcdserverpb as pb
 from ..exits import BAD_FEATURE, Failure, ReaderGone
 from . import fields, go_json, simple
+from .fields import Field
 from .quoting import for_terminal, hexadecimal
 from .releases import FIELDS_SINCE_3_6, LATEST, RELEASES
 from .tables import BOX, PLAIN, render, transposed
@@ -168,7 +169,7 @@ class Output:
         for line in lines:
             self.line(line)
 
-    def fields(self, found: Iterable[fields.Field]) -> None:
+    def fields(self, found: Iterable[Field]) -> None:
         """Write the ``fields`` format, one line per field."""
         if self.since("3.6"):
             for field in found:

@@ -3,12 +3,12 @@
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
 import weakref
 from collections.abc import Mapping
 from pathlib import Path
+from signal import Signals
 from typing import Final, Self, Unpack
 
 from ... import server_stub
@@ -197,7 +197,7 @@ class LocalMember(AnyMember):
             self.kill()
             raise
 
-    def signal(self, number: signal.Signals) -> None:
+    def signal(self, number: Signals) -> None:
         """Send a signal to the process. Windows has few signals, so prefer the other methods.
 
         Args:

@@ -89,7 +89,6 @@ def test_version_imports_almost_nothing() -> None:
     bundled = {name for name in imported if name.startswith("etcd_pinwheel.")}
     assert bundled <= {
         "etcd_pinwheel.base",  # the first three by the package itself, with any import
-        "etcd_pinwheel.base.lazy",
         "etcd_pinwheel.server_stub",
         "etcd_pinwheel.server_stub.version",
     }

@@ -23,8 +23,8 @@ GENERATOR = runpy.run_path(str(REFERENCE / "api_index.py"))
 def test_every_public_name_is_in_the_reference(package: ModuleType) -> None:
     missing = [
         name
-        for name, home in package._HOMES.items()
-        if not {f"{package.__name__}.{name}", f"etcd_pinwheel{home}"} & SHOWN
+        for name in package.__all__
+        if not {f"{package.__name__}.{name}", GENERATOR["home"](package.__name__, name)} & SHOWN
     ]
     assert not missing
 

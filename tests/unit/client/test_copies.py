@@ -125,7 +125,7 @@ NO_OBJECTS = {"Interceptor", "Isolation", "Layout", "Retry"}
 
 def public_names() -> set[str]:
     """What an application may import, by the package's own list."""
-    return set(etcd_pinwheel._HOMES)
+    return set(etcd_pinwheel.__all__)
 
 
 def test_there_is_an_example_of_every_public_value() -> None:

@@ -1,20 +1,13 @@
 """Importing the client loads what every program needs; the rest waits until it is used."""
 
-import ast
 import inspect
 import subprocess
 import sys
 import typing
-from importlib import import_module
-from pathlib import Path
-from types import ModuleType
 
 import pytest
 
 import etcd_pinwheel
-from etcd_pinwheel.client.aio import lazy as async_lazy
-from etcd_pinwheel.client.sync import lazy, lazy_kv
-from etcd_pinwheel.client.sync.recipes import lazy_grpc
 
 NOT_AT_THE_START = (
     *("asyncio", "difflib", "grpc", "hashlib", "ssl", "structlog", "tempfile", "tomllib"),
@@ -37,24 +30,11 @@ NOT_AT_THE_START = (
 def test_a_client_loads_no_recipe_and_no_library_that_it_may_not_need() -> None:
     program = (
         "import sys; sys.modules['tornado'] = None;"  # tenacity loads it, with asyncio, if it can
-        "import tenacity; before = set(sys.modules);"  # before 8.3, it always loads asyncio
+        "import tenacity; before = set(sys.modules);"
         "from etcd_pinwheel import Client; Client(transport='auto').close();"
         f"assert not (loaded := {set(NOT_AT_THE_START)!r} & set(sys.modules) - before), loaded"
     )
     subprocess.run([sys.executable, "-c", program], check=True)
-
-
-@pytest.mark.parametrize("package", [lazy, async_lazy, lazy_kv, lazy_grpc])
-def test_type_checkers_see_the_names_that_are_imported_on_use(package: ModuleType) -> None:
-    tree = ast.parse(Path(package.__file__ or "").read_text())
-    imports = [node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]
-    for node in imports:
-        for alias in node.names:
-            if alias.asname:
-                home = import_module("." * node.level + (node.module or ""), package.__package__)
-                assert getattr(package, alias.name) is getattr(home, alias.name)
-    with pytest.raises(AttributeError, match="has no attribute 'Locks'"):
-        _ = package.Locks
 
 
 @pytest.mark.parametrize("name", ["AsyncClient", "AsyncNamespace", "Client", "Namespace"])
@@ -67,7 +47,6 @@ def test_annotations_of_public_methods_can_be_resolved(name: str) -> None:
 
 
 def test_annotations_that_name_a_type_parameter_of_a_public_class_can_be_resolved():
-    """As strings they cannot, so such a module must not import ``annotations``."""
     public = [getattr(etcd_pinwheel, name) for name in etcd_pinwheel.__all__]
     owners = {base for each in public if inspect.isclass(each) for base in each.__mro__}
     generic = [each for each in owners if each.__module__.startswith("etcd_pinwheel")]

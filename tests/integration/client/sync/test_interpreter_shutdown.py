@@ -10,7 +10,10 @@ import sys
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.sync import lazy
+from etcd_pinwheel.client.sync.auth import Auth
+from etcd_pinwheel.client.sync.lease import Leases
+from etcd_pinwheel.client.sync.maintenance import Maintenance
+from etcd_pinwheel.client.sync.members import Members
 from etcd_pinwheel.server_stub.local import LocalCluster
 from tests.support.client.time_limits import WAIT_SECONDS
 from tests.support.paths import DATA
@@ -107,10 +110,10 @@ NOT_UNARY = """
 """
 SERVICES = {
     "": Client,
-    "auth.": lazy.Auth,
-    "leases.": lazy.Leases,
-    "maintenance.": lazy.Maintenance,
-    "members.": lazy.Members,
+    "auth.": Auth,
+    "leases.": Leases,
+    "maintenance.": Maintenance,
+    "members.": Members,
 }
 HOLD_A_LOCK = ["etcd.put('workers/1', 'busy')", "etcd.lock('job', ttl=600).open()"]
 LEAVE = {"delete": "etcd.delete('workers/1')", "close": "etcd.close()"}
