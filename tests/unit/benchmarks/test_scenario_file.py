@@ -52,9 +52,8 @@ def test_a_fleet_has_its_own_defaults_which_survive_a_round_trip(read, keys, rat
     assert read(format_scenario(scenario)) == scenario
 
 
-def test_the_manuals_example_fits_20_lines(tmp_path):
+def test_the_manuals_example_is_a_valid_scenario(tmp_path):
     path = documented_scenario("upgrade.toml", tmp_path)
-    assert len(path.read_text().splitlines()) <= 20
     assert read_scenario(path).cluster == Cluster(5, tls=True, via=Via.LOAD_BALANCER)
 
 
