@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # pytest reads every attribute of a plugin, which would resolve a lazy import
     from asyncio import AbstractEventLoop
 
     from .aio.client import AsyncClient
@@ -45,7 +45,7 @@ def _isolate(config: pytest.Config, *, has_flag: bool) -> None:
 
 
 @pytest.fixture
-def etcd_client(request: pytest.FixtureRequest) -> Iterator[Client]:
+def etcd_client(request: pytest.FixtureRequest) -> "Iterator[Client]":
     """Provide a client for ``etcd_cluster`` if the test uses it, and for ``etcd_member`` otherwise.
 
     With ``--etcd-isolate``, it connects to the application's test server, unless the test uses one
@@ -65,7 +65,7 @@ def etcd_client(request: pytest.FixtureRequest) -> Iterator[Client]:
 
 
 @pytest.fixture
-def etcd_async_client(request: pytest.FixtureRequest) -> Iterator[AsyncClient]:
+def etcd_async_client(request: pytest.FixtureRequest) -> "Iterator[AsyncClient]":
     """Provide an asyncio client for ``etcd_cluster`` if the test uses it, or for ``etcd_member``.
 
     It works with pytest-asyncio and with anyio's asyncio backend. ``--etcd-isolate`` and the
@@ -138,7 +138,7 @@ def _uses_test_server(request: pytest.FixtureRequest) -> bool:
     )
 
 
-def _test_loop(request: pytest.FixtureRequest) -> AbstractEventLoop | None:
+def _test_loop(request: pytest.FixtureRequest) -> "AbstractEventLoop | None":
     """Return the loop that will run the test, and keep it open until the requester's teardown."""
     marker = request.node.get_closest_marker("asyncio")
     if marker is not None and request.config.pluginmanager.has_plugin(_LOOPS_PLUGIN):
@@ -157,7 +157,7 @@ def _test_loop(request: pytest.FixtureRequest) -> AbstractEventLoop | None:
 
 
 @pytest.fixture
-async def _etcd_anyio_loop() -> AsyncIterator[AbstractEventLoop]:
+async def _etcd_anyio_loop() -> "AsyncIterator[AbstractEventLoop]":
     import asyncio
 
     yield asyncio.get_running_loop()  # noqa: PT022 (anyio keeps its loop open for a generator)
@@ -180,7 +180,7 @@ def _register_loop_fixtures(config: pytest.Config) -> None:
     fixtures = ModuleType(_LOOPS_PLUGIN)
     for scope in _LOOP_SCOPES:
         # It is not async, so that anyio does not take it over when both plugins claim a test.
-        def current_loop() -> AbstractEventLoop:
+        def current_loop() -> "AbstractEventLoop":
             import asyncio
 
             return asyncio.get_event_loop()

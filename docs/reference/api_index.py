@@ -78,7 +78,8 @@ def names(page: str) -> Iterator[tuple[str, str]]:
             module, _, name = path.rpartition(".")
             yield module, name
             continue
-        for name in sorted(set(exported) & set(vars(target))):
+        defined = (name for name in vars(target) if home(path, name) == path)
+        for name in sorted(set(exported) & set(getattr(target, "__all__", defined))):
             yield path, name
 
 

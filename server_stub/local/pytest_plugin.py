@@ -22,7 +22,7 @@ import pytest
 
 from ... import server_stub
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # pytest reads every attribute of a plugin, which would resolve a lazy import
     from .base_member import AnyMember
     from .cluster import LocalCluster
 
@@ -41,7 +41,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.fixture
-def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
+def etcd_cluster(request: pytest.FixtureRequest) -> "Iterator[LocalCluster]":
     """Start a cluster for this test, with three members by default."""
     if request.node.get_closest_marker("etcd_simulation"):
         yield request.getfixturevalue("_etcd_simulation").cluster
@@ -51,7 +51,7 @@ def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
 
 
 @pytest.fixture
-def etcd_member(request: pytest.FixtureRequest) -> Iterator[AnyMember]:
+def etcd_member(request: pytest.FixtureRequest) -> "Iterator[AnyMember]":
     """Start a single-member cluster for this test, and return the member."""
     if request.node.get_closest_marker("etcd_simulation"):
         yield request.getfixturevalue("_etcd_simulation").cluster[0]
@@ -70,14 +70,14 @@ def etcd_session_options() -> Mapping[str, Any]:
 
 
 @pytest.fixture(scope="session")
-def etcd_session_cluster(etcd_session_options: Mapping[str, Any]) -> Iterator[LocalCluster]:
+def etcd_session_cluster(etcd_session_options: Mapping[str, Any]) -> "Iterator[LocalCluster]":
     """Start a cluster that all tests share. Tests must undo their changes to it."""
     options = dict(etcd_session_options)
     yield from _cluster(*options.pop("flags", ()), **options)
 
 
 @pytest.fixture(scope="session")
-def etcd_session_member(etcd_session_options: Mapping[str, Any]) -> Iterator[AnyMember]:
+def etcd_session_member(etcd_session_options: Mapping[str, Any]) -> "Iterator[AnyMember]":
     """Start a member that all tests share. Tests must undo their changes to it."""
     options = dict(etcd_session_options)
     yield from _member(*options.pop("flags", ()), **options)
@@ -93,13 +93,13 @@ def _marked(request: pytest.FixtureRequest) -> tuple[tuple[str, ...], dict[str, 
     return flags, options
 
 
-def _cluster(*flags: str, **options: Any) -> Iterator[LocalCluster]:
+def _cluster(*flags: str, **options: Any) -> "Iterator[LocalCluster]":
     from .cluster import LocalCluster
 
     with LocalCluster(*flags, **options) as cluster:
         yield cluster
 
 
-def _member(*flags: str, **options: Any) -> Iterator[AnyMember]:
+def _member(*flags: str, **options: Any) -> "Iterator[AnyMember]":
     for cluster in _cluster(*flags, **{**options, "size": 1}):
         yield cluster[0]

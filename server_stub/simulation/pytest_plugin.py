@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 import pytest
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # pytest reads every attribute of a plugin, which would resolve a lazy import
     from .cluster import SimulatedCluster
 
 MARKER: Final = "etcd_simulation"
@@ -199,7 +199,7 @@ class SimulatedTest:
 
         item = self._item
 
-        def call(cluster: SimulatedCluster, cleanup: ExitStack | AsyncExitStack) -> Any:
+        def call(cluster: "SimulatedCluster", cleanup: ExitStack | AsyncExitStack) -> Any:
             __tracebackhide__ = True
             self.cluster = cluster
             try:
@@ -209,12 +209,12 @@ class SimulatedTest:
                 cleanup.callback(self._tear_down)
             return self._function(**{name: item.funcargs[name] for name in arguments})
 
-        async def async_test(cluster: SimulatedCluster) -> object:
+        async def async_test(cluster: "SimulatedCluster") -> object:
             __tracebackhide__ = True
             async with self.cleanup:
                 return await call(cluster, self.cleanup)
 
-        def plain_test(cluster: SimulatedCluster) -> object:
+        def plain_test(cluster: "SimulatedCluster") -> object:
             __tracebackhide__ = True
             with ExitStack() as cleanup:
                 return call(cluster, cleanup)

@@ -175,4 +175,4 @@ lazy from .client.sync.recipes.transaction import Transaction as Transaction
 lazy from .client.sync.watch import Watch as Watch
 
 if not TYPE_CHECKING:  # type checkers take the public names from the imports
-    __all__ = sorted({name for name in dir() if name[0] != "_"} - {"TYPE_CHECKING", "base"})
+    __all__ = sorted({name for name in dir() if name[0].isalpha()} - {"TYPE_CHECKING", "base"})

@@ -22,6 +22,7 @@ from ...runtime.async_background import Background, Work
 from ...runtime.flow import Flow
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
+lazy from ...interceptors import exactly_once
 
 
 class AsyncRecipeCore(CoreHolder[AsyncCore]):
@@ -167,4 +168,4 @@ def uses_test_server(core: AsyncRecipeCore) -> bool:
 
 def load_exactly_once() -> None:
     """Import now what a write with ``retry="exactly_once"`` would import on first use."""
-    from ...interceptors import exactly_once as _  # noqa: F401
+    _ = exactly_once

@@ -23,6 +23,7 @@ from ...runtime.background import Background, Work
 from ...runtime.flow import Flow
 from ..drivers.core import SyncCore
 from ..kv import KV
+lazy from ...interceptors import exactly_once
 
 
 class RecipeCore(CoreHolder[SyncCore]):
@@ -168,7 +169,7 @@ def uses_test_server(core: RecipeCore) -> bool:
 
 def load_exactly_once() -> None:
     """Import now what a write with ``retry="exactly_once"`` would import on first use."""
-    from ...interceptors import exactly_once as _  # noqa: F401
+    _ = exactly_once
 
 
 __generated__ = True  # for runtime/reentrancy.py
