@@ -280,7 +280,9 @@ class AsyncClaim:
         """Raise ClaimLost if the claim is lost, or ClientClosed if closing the client caused it."""
         lost = self._lost
         assert lost is not None
-        if lost.reason is LossReason.CLOSED and isinstance(lost.cause, ClientClosed):
+        if (reason := lost.reason) is None:
+            return
+        if reason is LossReason.CLOSED and isinstance(lost.cause, ClientClosed):
             raise lost.cause.with_traceback(None)
         lost.check()
 

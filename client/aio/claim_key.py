@@ -49,7 +49,7 @@ class ClaimKey(ReservedKey):
             while True:
                 joined = await self._join(value)
                 own = joined.own
-                if (own.value, own.lease) == (value, self.lease.id) or await self.set_value(value):
+                if (own.value, own.lease) == (value, self._lease_id) or await self.set_value(value):
                     return replace(joined, own=self.current or own)
                 self.current = None  # the existing key was deleted in the meantime
         except NotSent, Refused:
@@ -75,7 +75,7 @@ class ClaimKey(ReservedKey):
     async def _send_join(self, value: bytes) -> TxnResult:
         unanswered: list[AttemptError] = []
         before, self._unconfirmed = self._unconfirmed, value
-        txn = self._queue.join(self.lease.id, value)
+        txn = self._queue.join(self._lease_id, value)
         try:
             response = await self._core.run_operation(commit_until_known, txn, None, unanswered)
         except NotSent, Refused:
@@ -90,7 +90,7 @@ class ClaimKey(ReservedKey):
 
     async def set_value(self, value: bytes, timeout: Duration | None = None) -> bool:
         """Update the value exactly once. Return False if the key no longer exists."""
-        known, lease_id = self.current, self.lease.id
+        known, lease_id = self.current, self._lease_id
         while known is not None:
             self._record(value, known.create_revision)  # first, because the response may be lost
             response = await self._commit(change(known, lease_id, value), timeout)

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cached_property
 
 from ..arguments import Duration
 from ..errors import ClientClosed, NoSpace
@@ -45,11 +46,17 @@ class ReservedKey:
         self._reservation: list[bytes] = []
         """The reserved name, if any. Whichever thread pops it frees the name."""
 
-    @property
-    def name(self) -> bytes:
-        return self._name_of(self.lease.id)
+    # These are known once the lease is open, and never change
 
-    @property
+    @cached_property
+    def _lease_id(self) -> int:
+        return self.lease.id
+
+    @cached_property
+    def name(self) -> bytes:
+        return self._name_of(self._lease_id)
+
+    @cached_property
     def _full_name(self) -> bytes:
         return self._core.full_key(self.name)
 
@@ -150,7 +157,7 @@ class ReservedKey:
 
     async def _find(self, timeout: Duration | None) -> KeyValue | None:
         """Read the key after a request to create it got no response."""
-        found = found_on(await self._commit(find(self.name), timeout), self.lease.id)
+        found = found_on(await self._commit(find(self.name), timeout), self._lease_id)
         return found if self._has_name else None
 
     @property

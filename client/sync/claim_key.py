@@ -50,7 +50,7 @@ class ClaimKey(ReservedKey):
             while True:
                 joined = self._join(value)
                 own = joined.own
-                if (own.value, own.lease) == (value, self.lease.id) or self.set_value(value):
+                if (own.value, own.lease) == (value, self._lease_id) or self.set_value(value):
                     return replace(joined, own=self.current or own)
                 self.current = None  # the existing key was deleted in the meantime
         except NotSent, Refused:
@@ -76,7 +76,7 @@ class ClaimKey(ReservedKey):
     def _send_join(self, value: bytes) -> TxnResult:
         unanswered: list[AttemptError] = []
         before, self._unconfirmed = self._unconfirmed, value
-        txn = self._queue.join(self.lease.id, value)
+        txn = self._queue.join(self._lease_id, value)
         try:
             response = self._core.run_operation(commit_until_known, txn, None, unanswered)
         except NotSent, Refused:
@@ -91,7 +91,7 @@ class ClaimKey(ReservedKey):
 
     def set_value(self, value: bytes, timeout: Duration | None = None) -> bool:
         """Update the value exactly once. Return False if the key no longer exists."""
-        known, lease_id = self.current, self.lease.id
+        known, lease_id = self.current, self._lease_id
         while known is not None:
             self._record(value, known.create_revision)  # first, because the response may be lost
             response = self._commit(change(known, lease_id, value), timeout)
