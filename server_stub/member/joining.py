@@ -11,7 +11,6 @@ does.
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
@@ -19,7 +18,7 @@ from urllib.parse import urlsplit
 from ..acceptor import socket_path
 from ..cluster.membership import Cluster, ClusterMember
 from ..config import Settings
-from ..peers import ClusterInfo, LegacyProtocol, PeerUnreachable
+from ..peers import ClusterInfo, PeerUnreachable
 from ..version import OLDEST_PEER_VERSION, SERVER_VERSION, UNDECIDED_VERSION, release_of
 
 log = logging.getLogger(__name__)
@@ -148,10 +147,7 @@ async def _poll_until_in_cluster(
     """
     delay_seconds, newest = ASK_AGAIN_SECONDS / 32, None
     while newest != cluster.id:
-        infos = []
-        with suppress(JoinRefused):  # an old peer protocol, which the transport logs
-            infos = await _ask([member.peer_urls], fetch, BOOTSTRAP_FETCH_SECONDS)
-        for info in infos:
+        for info in await _ask([member.peer_urls], fetch, BOOTSTRAP_FETCH_SECONDS):
             if info.cluster_id != newest:
                 newest = info.cluster_id
                 responses.put_nowait(info)
@@ -181,16 +177,11 @@ async def _ask(members: Sequence[Sequence[str]], fetch: Fetch, seconds: float) -
     """Query all members concurrently and return their responses.
 
     A response without members is dropped. It comes from a peer that has only just joined.
-
-    Raises:
-        JoinRefused: A peer speaks the protocol of an earlier release.
     """
 
     async def ask(urls: Sequence[str]) -> ClusterInfo | None:
         try:
             return await fetch(urls, seconds)
-        except LegacyProtocol as error:
-            raise JoinRefused(f"cannot join the member at {error}") from None
         except PeerUnreachable as error:
             log.debug("no response from a peer", extra={"urls": urls, "reason": str(error)})
             return None

@@ -25,7 +25,6 @@ needs. :class:`.PeerLimits` has the limits and timeouts.
 
 from .bootstrap import fetch_cluster
 from .http_client import PeerClient
-from .legacy_protocol import LegacyProtocol
 from .limits import PeerLimits
 from .peers import Peers
 from .receiver import ClusterInfo, PeerUnreachable, Receiver, UnusableSnapshot
@@ -33,7 +32,6 @@ from .traffic import Traffic
 
 __all__ = [
     "ClusterInfo",
-    "LegacyProtocol",
     "PeerClient",
     "PeerLimits",
     "PeerUnreachable",

@@ -13,7 +13,6 @@ from .connection import PeerConnection, Request, Response
 from .dialer import Dialer
 from .headers import ANONYMOUS_HEADERS, CLUSTER_ID, is_bundled
 from .http_client import MEMBERS, VERSION
-from .legacy_protocol import LegacyProtocol
 from .limits import PeerLimits
 from .receiver import ClusterInfo, PeerUnreachable
 
@@ -28,7 +27,6 @@ async def fetch_cluster(
 
     Raises:
         PeerUnreachable: No URL responded in time. The message has the reason for each URL.
-        LegacyProtocol: A member uses the legacy peer protocol.
     """
     dialer = Dialer(tls, limits or PeerLimits())
     failures = []
@@ -37,8 +35,6 @@ async def fetch_cluster(
             for url in urls:
                 try:
                     return await _fetch(dialer, url)
-                except LegacyProtocol:
-                    raise
                 except PeerUnreachable as error:
                     failures.append(str(error))
     except TimeoutError:

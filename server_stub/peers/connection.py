@@ -26,10 +26,6 @@ class BadHttp(ConnectionError):
     """The peer sent invalid HTTP/1.1, or exceeded a size limit."""
 
 
-class NoResponse(ConnectionError):
-    """The peer closed the connection without sending anything."""
-
-
 @dataclass(frozen=True, slots=True)
 class Request:
     """The method, path and headers of an HTTP request."""
@@ -212,7 +208,7 @@ class PeerConnection(asyncio.Protocol):
         return Response(status, await self.body(_MAX_HEAD_BYTES), headers)
 
     async def response(self, max_bytes: int) -> Response:
-        """Read the response. Raises ``NoResponse`` or ``BadHttp``."""
+        """Read the response. Raises ``ConnectionError`` or ``BadHttp``."""
         status, headers = await self._response_head()
         return Response(status, await self.body(max_bytes), headers)
 
@@ -228,7 +224,7 @@ class PeerConnection(asyncio.Protocol):
 
     async def _response_head(self) -> tuple[int, Headers]:
         if not await self.first_bytes():
-            raise NoResponse(f"no response: {self.reason}")
+            raise ConnectionError(f"no response: {self.reason}")
         head = await self._next()
         if not isinstance(head, h11.Response):
             raise ConnectionError(f"no response: {self.reason or 'got only a 1xx status'}")

@@ -10,7 +10,6 @@ from typing import Any
 
 from ...base.ordered_set import OrderedSet
 from ..rate_limited_log import RateLimitedLog
-from . import legacy_protocol
 from .connection import PeerConnection
 from .dialer import Dialer
 from .headers import Identity, Program
@@ -35,8 +34,7 @@ class TransportContext:
         self.identity = identity
         self.limits = limits
         self.tick_seconds = tick_seconds
-        greeting = legacy_protocol.greeting(identity.cluster_id, identity.id)
-        self.dialer = Dialer(tls_client, limits, self.track, greeting)
+        self.dialer = Dialer(tls_client, limits, self.track)
         self.receiver: Receiver
         """Set by :meth:`.peers.Peers.start`, before any data can arrive."""
         self.encoder = Encoder()

@@ -3,15 +3,13 @@
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import urlsplit
 
 from ...base.environment import unix_family
 from ..acceptor import socket_path
-from . import legacy_protocol
-from .connection import NoResponse, PeerConnection
+from .connection import PeerConnection
 from .limits import PeerLimits
 from .receiver import PeerUnreachable
 
@@ -27,7 +25,6 @@ class Dialer:
     limits: PeerLimits
     opened: Callable[[PeerConnection], None] = lambda _: None
     """Called with each new connection."""
-    greeting: bytes = field(default_factory=legacy_protocol.greeting)
 
     async def dial(self, url: str) -> PeerConnection:
         """Connect to a URL within ``connect_seconds``. Raises ``PeerUnreachable``."""
@@ -38,7 +35,7 @@ class Dialer:
     ) -> tuple[PeerConnection, T]:
         """Connect and run ``exchange`` within ``connect_seconds``, and return both results.
 
-        Raises ``PeerUnreachable``, or its subclass ``LegacyProtocol``, with the URL and the reason.
+        Raises ``PeerUnreachable`` with the URL and the reason.
         """
         seconds = self.limits.connect_seconds
         try:
@@ -52,23 +49,7 @@ class Dialer:
         except TimeoutError:
             raise PeerUnreachable(f"{url}: no response within {seconds:g} s") from None
         except (OSError, ValueError) as error:
-            if isinstance(error, NoResponse) and await self._speaks_legacy_protocol(url):
-                raise legacy_protocol.LegacyProtocol(f"{url}: {legacy_protocol.ADVICE}") from None
             raise PeerUnreachable(f"{url}: {error}") from None
-
-    async def _speaks_legacy_protocol(self, url: str) -> bool:
-        """Try the legacy greeting on a server that hung up on an HTTP request."""
-        with suppress(OSError):
-            async with asyncio.timeout(self.limits.connect_seconds):
-                connection = await self._connect(url)
-                try:
-                    connection.write(self.greeting)
-                    return (await connection.first_bytes()).startswith(
-                        legacy_protocol.GREETING_PREFIX
-                    )
-                finally:
-                    connection.abort()
-        return False
 
     async def _connect(self, text: str) -> PeerConnection:
         url, limits, loop = urlsplit(text), self.limits, asyncio.get_running_loop()

@@ -12,7 +12,6 @@ from urllib.parse import urlsplit
 
 from ..acceptor import Acceptor, bind, bind_path, bound_to, socket_path
 from ..client_certificates import CallerRules
-from . import legacy_protocol
 from .connection import BadHttp, PeerConnection, Request, Response
 from .context import TransportContext
 from .headers import Rejected
@@ -25,7 +24,6 @@ It may raise ``Rejected``.
 
 _CLOSE_HEADERS: Final = {"connection": "close"}
 _OTHER_PROTOCOLS: Final[Mapping[bytes, str]] = {
-    legacy_protocol.GREETING_PREFIX: legacy_protocol.ADVICE,
     b"\x16\x03": "TLS handshake on a plaintext port",
     b"PRI * HTTP/2": "HTTP/2 or gRPC on the peer port: use the client port",
 }
@@ -117,10 +115,6 @@ class PeerListener:
 
     async def _first_request(self, connection: PeerConnection) -> Request | None:
         first_bytes = await connection.first_bytes()
-        if first_bytes.startswith(legacy_protocol.GREETING_PREFIX):
-            connection.write(self._context.dialer.greeting)
-        elif first_bytes.startswith(legacy_protocol.MAGIC):  # a peer is probing for that protocol
-            return None
         for known, reason in _OTHER_PROTOCOLS.items():
             if first_bytes.startswith(known):
                 raise BadHttp(reason)

@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack, suppress
 
 import pytest
 
-from etcd_pinwheel.server_stub.peers import LegacyProtocol, PeerLimits, fetch_cluster
+from etcd_pinwheel.server_stub.peers import PeerLimits
 from etcd_pinwheel.server_stub.peers.wire import Encoder
 from tests.support.server_stub.peers import (
     A,
@@ -26,7 +26,6 @@ from tests.support.server_stub.peers import (
 from tests.support.waiting import eventually_async
 
 STREAM = "GET /raft/stream/message/b"
-FORMER_GREETING = b"PINWHEEL\0\1\1" + bytes(37)
 
 
 def posted(message, **changes):
@@ -47,12 +46,8 @@ async def still_works(a, new_member):
         (random.Random(7).randbytes(1 << 20), "not HTTP/1.1"),
         (b"GET /" + b"x" * 100_000, "not HTTP/1.1"),
         (request("POST /leases", body=bytes(70_000)), "the body exceeds 65536 bytes"),
-        (
-            FORMER_GREETING,
-            "stop all members, upgrade all of them to this version, and start them again",
-        ),
     ],
-    ids=["gRPC", "TLS", "random", "long head", "long body", "earlier version"],
+    ids=["gRPC", "TLS", "random", "long head", "long body"],
 )
 async def test_other_protocols_are_rejected_immediately(new_member, garbage, text, caplog):
     a = await new_member(A)
@@ -215,21 +210,3 @@ async def test_another_server_on_a_members_port_is_reported(new_member, answer, 
     assert f"cannot connect to member b: {url}: {text}" in line
     assert a.peers.connected_since(B) is None
     assert a.receiver.removed_calls == 0
-
-
-async def test_a_peer_of_an_earlier_version_is_reported(new_member, caplog):
-    a = await new_member(A)
-    async with answering(lambda data: FORMER_GREETING * data.startswith(b"PINWHEEL")) as url:
-        a.peers.set_members({B: [url]})
-        await eventually_async(
-            lambda: "stop all members, upgrade all of them to this version" in caplog.text
-        )
-        with pytest.raises(LegacyProtocol, match=f"{url}: the peer runs an earlier version"):
-            await fetch_cluster([url], None, 20)
-
-
-async def test_a_member_of_this_version_is_not_taken_for_an_earlier_one(new_member, caplog):
-    """As when a proxy has closed the first connection, just before the member started."""
-    a, b = await new_member(A), await new_member(B)
-    assert not await a.peers._context.dialer._speaks_legacy_protocol(b.url)
-    assert warnings(caplog) == []
