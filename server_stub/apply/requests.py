@@ -68,12 +68,13 @@ def unknown_request_error(request: InternalRaftRequest) -> UnknownRequest:
     return UnknownRequest(f"a request with the fields {sorted(_unknown_fields(request))}")
 
 
-def publish_request(
-    member_id: int, name: str, client_urls: tuple[str, ...], marker: RulesMarker = RulesMarker.KEEP
-) -> InternalRaftRequest:
-    """Return the request that publishes a bundled member's kind, name and client URLs."""
+def publish_request(member_id: int, name: str, client_urls: tuple[str, ...]) -> InternalRaftRequest:
+    """Return the request that publishes a bundled member's kind, name and client URLs.
+
+    The entry also ends the legacy apply rules, if the cluster's data still selects them.
+    """
     attributes = Attributes(name=name, client_urls=client_urls)
-    attributes.MergeFromString(_BUNDLED + _RULES_TAG + bytes([marker]))
+    attributes.MergeFromString(_BUNDLED + _RULES_TAG + bytes([RulesMarker.USE_ETCD]))
     return _attributes_request(member_id, attributes)
 
 

@@ -1,16 +1,16 @@
-"""The choice between etcd's apply rules and those of earlier bundled servers.
+"""The choice between etcd's apply rules and the legacy rules, which old logs need.
 
-Earlier bundled servers ("legacy members") apply a few entries differently from etcd, such as a
-second grant of a permission. While a cluster has such a member, the other bundled members must do
-the same, and they must replay its old logs in the same way. So the rules are replicated state, and
-they change at the same log index on every member:
+Bundled servers before 1.0.0 ("legacy members") applied a few entries differently from etcd, such as
+a second grant of a permission. Their entries must have the same effect when they are replayed. So
+the rules are replicated state, and they change at the same log index on every member:
 
-- The entry in which a legacy member publishes its attributes selects the legacy rules, unless the
-  cluster has already left them. A store or a snapshot that a legacy member wrote also selects them.
-- Any member can select either set of rules, with a marker in its own attributes. Legacy members
-  and etcd ignore the marker. :mod:`..services.rules_upgrade` decides when to send one.
+- A store or a snapshot that a legacy member wrote selects the legacy rules. So does the entry in
+  which such a member published its attributes, unless the cluster had already left those rules.
+- A marker in a member's attributes selects either set of rules. This server publishes ``USE_ETCD``
+  on every start, so the first start after an upgrade ends the legacy rules. etcd ignores markers.
 
 A cluster that contains an etcd always uses etcd's rules, because the etcd cannot use any others.
+A running legacy member would ignore the switch, so :mod:`..peers.headers` rejects it as a peer.
 """
 
 import logging
@@ -29,6 +29,7 @@ class RulesMarker(IntEnum):
     KEEP = 1
     USE_ETCD = 2
     USE_LEGACY = 3
+    """Written by releases 1.0 and 1.1 when a legacy member joined them."""
     ABSENT = 0
     """The attributes of a legacy member, which have no marker."""
 
@@ -58,11 +59,6 @@ class Rules:
         return self._selected == RULES_LEGACY and not self.has_etcd()
 
     @property
-    def selects_legacy(self) -> bool:
-        """Whether the log has selected the legacy rules, even if an etcd overrides that."""
-        return self._selected == RULES_LEGACY
-
-    @property
     def were_ever_legacy(self) -> bool:
         """Whether the log may contain entries that were applied with the legacy rules."""
         return self._selected != RULES_ETCD
@@ -71,10 +67,10 @@ class Rules:
         """Apply the marker in a member's attributes."""
         if marker is RulesMarker.ABSENT and not self.were_ever_legacy:
             marker = RulesMarker.USE_LEGACY
-        if marker is RulesMarker.USE_LEGACY and not self.selects_legacy:
+        if marker is RulesMarker.USE_LEGACY and self._selected != RULES_LEGACY:
             self._save(RULES_LEGACY)
             log.info("switched to the apply rules of earlier bundled servers")
-        elif marker is RulesMarker.USE_ETCD and self.selects_legacy:
+        elif marker is RulesMarker.USE_ETCD and self._selected == RULES_LEGACY:
             self._save(RULES_UPGRADED)
             log.info("switched to etcd's apply rules")
 

@@ -1,8 +1,7 @@
 """The parts of applying an auth entry in which etcd and earlier bundled members differ.
 
-The base class does what etcd does. :class:`LegacyAuthRules` does what bundled members up to release
-68782b6 do. :mod:`..apply.rules` selects between them, so that old and new members reach the same
-state.
+The base class does what etcd does. :class:`LegacyAuthRules` replays the logs of bundled members
+before 1.0.0. :mod:`..apply.rules` selects between them.
 """
 
 import base64

@@ -187,7 +187,6 @@ def _start_background_tasks(member: Member, tls: PeerTls, *, is_bootstrapping: b
     start(member.watcher_sync.sync())
     start(member.snapshots.run())
     start(member.compactor.run(member.backend))
-    start(member.rules_upgrade.run())
     start(member.versions.run(settings.downgrade_check_seconds))
     start(member.divergence.run())
     _start_corruption_checks(member)
@@ -220,7 +219,6 @@ async def _publish(member: Member) -> None:
         before=member.state_transfer.installed.wait(),
     ):
         pass
-    await member.rules_upgrade.review()
     await member.versions.review()
 
 

@@ -32,7 +32,6 @@ from ..services.reads import Reads
 from ..services.reconfiguration import Reconfiguration
 from ..services.removal import Removal
 from ..services.request_ids import RequestIds
-from ..services.rules_upgrade import RulesUpgrade
 from ..services.stream_cutoff import StreamCutoff
 from ..services.timeouts import Timeouts
 from ..services.watcher_sync import WatcherSync
@@ -204,9 +203,6 @@ class Member:
         self.kinds = MemberKinds(self.id, membership, peers)
         self.proposals.check = partial(check_proposal, self.applier, self.kinds)
         self.applier.rules.has_etcd = self.kinds.has_etcd
-        self.rules_upgrade = RulesUpgrade(
-            self.id, settings, self.applier.rules, self.kinds, self.proposals, self.reads
-        )
         self.removal = Removal(self.id)
         self.leader_transfer = LeaderTransfer(
             raft,

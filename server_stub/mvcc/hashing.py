@@ -39,11 +39,8 @@ class KVHash(NamedTuple):
     hash_revision: int
     current_revision: int
     """The store's revision at the time of the read."""
-    legacy_hash: int | None = None
-    """The hash that release 68782b6 computes for the same data, if it differs.
-
-    That release filters the old rows even if every visible key is a recreated one.
-    """
+    has_only_recreated_keys: bool = False
+    """Whether the hash includes the old rows because every visible key is a recreated one."""
 
 
 class _Revisions(Protocol):
@@ -68,7 +65,7 @@ class KVHashing:
         self._compacted = self._store.compacted_revision
         self._current = self._store.revision
         self._hash = _INITIAL_HASH
-        self._legacy_hash: int | None = None
+        self._has_only_recreated_keys = False
         self._work = self._run()
         self._is_done = False
 
@@ -90,8 +87,13 @@ class KVHashing:
     def result(self) -> KVHash:
         """Return the checksum, after :meth:`step` has returned False."""
         assert self._is_done
-        legacy_hash = None if self._legacy_hash == self._hash else self._legacy_hash
-        return KVHash(self._hash, self._compacted, self._requested, self._current, legacy_hash)
+        return KVHash(
+            self._hash,
+            self._compacted,
+            self._requested,
+            self._current,
+            self._has_only_recreated_keys,
+        )
 
     def _run(self) -> Iterator[bool]:
         """Compute the hash, yielding after each page."""
@@ -102,7 +104,7 @@ class KVHashing:
             if visible == recreated and self._revision > self._compacted:
                 # Use the rows that the compaction will leave, even if it has not finished yet.
                 _, included = yield from self._old_rows_visible_at(self._compacted)
-                self._legacy_hash = _INITIAL_HASH if recreated else None
+                self._has_only_recreated_keys = recreated > 0
             included -= load_unhashed(self._backend)
         floor = revision_key(max(self._compacted, 0) + 1)
         for rows in pages(self._backend, Bucket.KEY, revision_key(self._revision + 1)):
@@ -110,9 +112,6 @@ class KVHashing:
             if rows[0][0] < floor:
                 hashed = [row for row in rows if row[0] >= floor or row[0] in included]
             self._hash = _extended(self._hash, hashed)
-            if self._legacy_hash is not None:
-                recent = [row for row in rows if row[0] >= floor]
-                self._legacy_hash = _extended(self._legacy_hash, recent)
             yield True
 
     def _old_rows_visible_at(self, main: int) -> Generator[bool, None, tuple[int, set[bytes]]]:

@@ -278,8 +278,8 @@ class Store:
         Reads before `revision` are rejected from now on. The backend records the compaction, so a
         restart resumes it. Raises ``Refused`` (COMPACTED, FUTURE_REVISION).
 
-        Set `is_legacy` while a member of release 68782b6 may apply the same compaction. That
-        release continues to hash the values that `revision` recreated; see :mod:`.hashing`.
+        Set `is_legacy` to replay a compaction from before 1.0.0, after which the values that
+        `revision` recreated are still hashed; see :mod:`.hashing`.
         """
         if revision <= self.compacted_revision:
             raise Refused(COMPACTED)

@@ -14,8 +14,8 @@ about to join a cluster uses ``fetch_cluster`` to get its member list.
                                    joining, version checks, hash comparison and round-trip probes
 
 A member rejects a caller that uses the wrong protocol, belongs to another cluster, runs etcd 3.4 or
-addresses another member. It logs each reason at most once every 30 seconds. A removed member is
-told that it was removed, and stops.
+etcd-pinwheel 0.2.0, or addresses another member. It logs each reason at most once every 30 seconds.
+A removed member is told that it was removed, and stops.
 
 Each stream carries two link heartbeats per election timeout. A lost stream is reopened with
 backoff, trying each peer URL in turn, or immediately when the peer connects from its side. Messages

@@ -18,9 +18,16 @@ _SENDER: Final = "x-server-from"
 _OLDEST_VERSION: Final = "x-min-cluster-version"
 _URLS: Final = "x-peerurls"
 _APPLY_RULES: Final = "x-pinwheel-rules"
-"""Sent by bundled members that know etcd's apply rules; see :mod:`..apply.rules`."""
+"""Sent by bundled members that know etcd's apply rules; see :mod:`..apply.rules`.
+
+Releases 1.0 and 1.1 switch their cluster to the legacy rules if a bundled peer omits it.
+"""
 _PRODUCT: Final = "etcd-pinwheel"
 _MAX_URLS: Final = 16
+TOO_OLD: Final = (
+    "the peer runs etcd-pinwheel 0.2.0, whose data would diverge;"
+    " stop all members, upgrade all of them, and start them again"
+)
 ANONYMOUS_HEADERS: Final = {"user-agent": _PRODUCT}
 """The headers of a server that has no member ID yet."""
 JSON: Final = {"content-type": "application/json"}
@@ -48,16 +55,11 @@ class Program:
     release: Release
     is_bundled: bool
     """Whether it is the bundled server rather than etcd."""
-    is_legacy: bool = False
-    """Whether it is an earlier bundled server, which has only the legacy apply rules."""
 
     @classmethod
     def of(cls, headers: Headers) -> Self:
         """Identify the program from the headers of a request or of a stream's response."""
-        bundled = is_bundled(headers)
-        return cls(
-            _parse_release(headers, VERSION), bundled, bundled and _APPLY_RULES not in headers
-        )
+        return cls(_parse_release(headers, VERSION), is_bundled(headers))
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,6 +120,13 @@ class Identity:
                 event="failed version compatibility check",
             )
         self.check_cluster(headers)
+        if is_too_old(headers):
+            raise Rejected(
+                HTTPStatus.PRECONDITION_FAILED,
+                "incompatible version",
+                TOO_OLD,
+                event="failed version compatibility check",
+            )
         caller_id = _parse_id(sender)
         if caller_id in (0, self.id):
             text = f"the caller sent an invalid member ID: {sender!r}"
@@ -149,6 +158,11 @@ class Identity:
 def is_bundled(headers: Headers) -> bool:
     """Return whether a request or response comes from the bundled server rather than etcd."""
     return _PRODUCT in (headers.get("user-agent"), headers.get("server"))
+
+
+def is_too_old(headers: Headers) -> bool:
+    """Return whether a member's request or response comes from a server with only legacy rules."""
+    return is_bundled(headers) and _APPLY_RULES not in headers
 
 
 def _parse_id(text: str) -> int:

@@ -40,8 +40,8 @@ TIME_TO_LIVE: Final = Request("POST", "/leases/internal", PROTOBUF)
 PROMOTION: Final = Request("POST", "/members/promote/")
 """The learner's ID is appended in decimal, although IDs are hexadecimal everywhere else."""
 DOWNGRADE: Final = Request("GET", "/downgrade/enabled")
-EXACT: Final = "exact"
-"""Marks a hash request from a bundled member that does not need ``KVHash.legacy_hash``."""
+_EXACT: Final = "exact"
+"""A hash request field without which releases 1.0 and 1.1 respond with a pre-1.0 hash."""
 RECOMPUTE: Final = "anew"
 """A hash request field that bypasses the hash cached by a compaction. etcd ignores it."""
 
@@ -115,7 +115,7 @@ class PeerClient:
         For the revision of a recent compaction, the peer returns the hash that the compaction
         computed. With ``recompute``, a bundled member recomputes it instead.
         """
-        body = json.dumps({"revision": revision, RECOMPUTE: recompute, EXACT: True}).encode()
+        body = json.dumps({"revision": revision, RECOMPUTE: recompute, _EXACT: True}).encode()
         response = await self._call(HASH_KV, body, timeout_seconds)
         with _decoding(response):
             found = parse_json(response.body)  # zero-valued fields are omitted

@@ -103,9 +103,6 @@ class PeerHandlers:
         except ValueError, AttributeError, RecursionError:
             raise Rejected(HTTPStatus.BAD_REQUEST, "error unmarshalling request") from None
         found = await self._context.receiver.hash_kv(revision, recompute=recompute)
-        is_legacy = http_client.RECOMPUTE in fields and http_client.EXACT not in fields
-        if is_legacy and found.legacy_hash is not None:
-            found = found._replace(hash=found.legacy_hash)
         return _json(
             {
                 "header": {"revision": found.current_revision},

@@ -170,11 +170,6 @@ class Peers:
         peer = self._peers.get(peer_id)
         return None if peer is None else peer.program
 
-    def is_legacy(self, peer_id: int) -> bool:
-        """Return whether a member last identified itself as an earlier bundled server."""
-        program = self.program(peer_id)
-        return program is not None and program.is_legacy
-
     def is_bundled(self, peer_id: int) -> bool:
         """Return whether a member has identified itself as a bundled member."""
         peer = self._peers.get(peer_id)

@@ -15,7 +15,7 @@ from ..raft.messages import Message
 from .connection import PeerConnection, Request, Response
 from .context import TransportContext
 from .frames import FORMATS, MESSAGES, Format
-from .headers import CLUSTER_ID, TARGET, Program
+from .headers import CLUSTER_ID, TARGET, TOO_OLD, Program, is_too_old
 from .pool import ConnectionPool
 from .receiver import PeerUnreachable
 from .wire import BadMessage
@@ -167,6 +167,10 @@ class StreamReader:
                 failures.append(str(error))
                 continue
             is_same_cluster = identity.is_same_cluster(response.headers)
+            if is_same_cluster and is_too_old(response.headers):
+                connection.abort()
+                failures.append(f"{url}: {TOO_OLD}")
+                continue
             if is_same_cluster and response.status == HTTPStatus.OK:
                 self._pool.good_url, self.is_failing = url, False
                 return connection, Program.of(response.headers)

@@ -141,11 +141,7 @@ class Consensus:
 
     def _can_replay_log(self, member_id: int) -> bool:
         """Return whether a member that applies the log from index 1 reaches this member's state."""
-        return (
-            self._peers.is_bundled(member_id)
-            and not self._peers.is_legacy(member_id)
-            and not self.replica.applier.rules.were_ever_legacy
-        )
+        return self._peers.is_bundled(member_id) and not self.replica.applier.rules.were_ever_legacy
 
     def _must_wait(self) -> bool:
         """Return whether a forwarded proposal should be queued for later."""

@@ -121,7 +121,7 @@ class StateTransfer:
 
     async def _send_copy(self, message: Message) -> bool:
         snapshot = raftpb.Snapshot()
-        with_rules = self._peers.is_bundled(message.to) and not self._peers.is_legacy(message.to)
+        with_rules = self._peers.is_bundled(message.to)
 
         def write(store: Rows, file: BinaryIO) -> None:
             snapshot.CopyFrom(export_state(store, file, with_rules=with_rules))

@@ -191,8 +191,7 @@ class CorruptionChecks:
             except (PeerUnreachable, Refused) as error:  # It is down, or it lags.
                 log.warning("cannot get the store hash of member %x: %s", member, error)
                 return None
-            # A legacy member hashes the same data differently at some revisions.
-            return member, found._replace(hash=own.hash) if found.hash == own.legacy_hash else found
+            return member, found
 
         fetched = await asyncio.gather(*map(fetch, self._others()))
         return {self._raft.id: own, **dict(filter(None, fetched))}

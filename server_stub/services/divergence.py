@@ -103,11 +103,10 @@ class StoreComparison:
         """
         cluster = self._membership.cluster
         voters = sum(not member.is_learner for member in cluster.members)
-        # A legacy member hashes some stores differently, and may lag without saying so.
         remaining = [
             member.id
             for member in cluster.voters_besides(self._own_id)
-            if self._peers.program(member.id) is not None and not self._peers.is_legacy(member.id)
+            if self._peers.program(member.id) is not None
         ]
         if 2 * len(remaining) <= voters:
             return None
@@ -134,8 +133,10 @@ class StoreComparison:
         """
         if own.compact_revision <= 0:
             return True
+        if own.has_only_recreated_keys:
+            return False
         has_keys = self._store.range_page(b"", FROM_KEY, revision=own.hash_revision, limit=1)
-        return bool(has_keys) and own.legacy_hash is None and not load_unhashed(self._backend)
+        return bool(has_keys) and not load_unhashed(self._backend)
 
     async def _objection(self, member: int, own: KVHash, is_hash_reliable: bool) -> str | None:
         """Return how a peer's store provably differs from this member's, if it does."""

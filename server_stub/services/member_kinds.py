@@ -2,7 +2,6 @@
 
 from ..apply.membership import Membership
 from ..peers import Peers
-from ..peers.headers import Program
 from ..version import Release
 
 
@@ -37,16 +36,6 @@ class MemberKinds:
         if self._membership.release >= min_release:
             return not self.are_all_bundled
         return self.has_etcd(min_release)
-
-    def other_programs(self) -> list[Program | None]:
-        """Return the program of each other member that has started; None if it is disconnected."""
-        programs: list[Program | None] = []
-        for member in self._membership.cluster.members:
-            if self._peers.connected_since(member.id) is not None:
-                programs.append(self._peers.program(member.id))
-            elif member.name and member.id != self._own_id:
-                programs.append(None)
-        return programs
 
     def _is_bundled(self, member_id: int) -> bool:
         return (

@@ -32,9 +32,6 @@ class VirtualPeers:
     def is_bundled(self, member_id: int) -> bool:
         return True
 
-    def is_legacy(self, member_id: int) -> bool:
-        return False
-
     def is_etcd(self, member_id: int, min_release: object) -> bool:
         return False
 

@@ -11,6 +11,7 @@ from etcd_pinwheel.protos.errors import Refused
 from etcd_pinwheel.protos.etcdserverpb import LeaseTimeToLiveRequest
 from etcd_pinwheel.server_stub.mvcc.hashing import KVHash
 from etcd_pinwheel.server_stub.peers import PeerLimits, PeerUnreachable
+from etcd_pinwheel.server_stub.peers.http_handlers import PeerHandlers
 from tests.support.server_stub.peers import A, B, C, by_hand, heartbeat, joined, request
 from tests.support.waiting import eventually_async
 
@@ -66,19 +67,17 @@ async def test_renewals_are_batched_and_waiting_ones_block_no_others(pair):
         each.cancel()
 
 
-@pytest.mark.parametrize(
-    ("body", "expected"),
-    [(b"{}", 77), (b'{"anew": true, "exact": true}', 77), (b'{"anew": true}', 78)],
-    ids=["etcd", "bundled", "legacy"],
-)
-async def test_only_a_legacy_member_gets_the_legacy_hash(new_member, body, expected):
-    async def hash_kv(revision, *, recompute):
-        return KVHash(77, -1, revision, 12, legacy_hash=78)
+async def test_a_hash_request_has_the_field_that_release_1_1_needs(new_member, monkeypatch):
+    bodies, serve = [], PeerHandlers._hash_kv
 
-    a = await new_member(A)
-    a.receiver.hash_kv = hash_kv
-    _, response = await by_hand(a, request("GET /members/hashkv", body=body))
-    assert json.loads(response)["hash"] == expected
+    async def record(handlers, request, body):
+        bodies.append(json.loads(body))
+        return await serve(handlers, request, body)
+
+    monkeypatch.setattr(PeerHandlers, "_hash_kv", record)
+    a, _ = await joined(await new_member(A), await new_member(B))
+    await a.peers.ask(B).hash_kv(5, SECONDS, recompute=False)
+    assert [body["exact"] for body in bodies] == [True]
 
 
 async def test_requests_in_etcds_format_are_served(new_member):

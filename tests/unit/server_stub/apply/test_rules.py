@@ -1,31 +1,28 @@
 """The apply rules that a log selects, and the entries whose effect depends on them."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from etcd_pinwheel.protos.errors import PERMISSION_DENIED
 from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmRequest
-from etcd_pinwheel.server_stub.apply.requests import parse_request, publish_request, rules_marker
-from etcd_pinwheel.server_stub.apply.rules import RulesMarker
+from etcd_pinwheel.server_stub.apply.requests import publish_request
 from etcd_pinwheel.server_stub.mvcc.backend import RULES_KEY, Bucket
-from etcd_pinwheel.server_stub.peers.headers import Identity, Program
-from etcd_pinwheel.server_stub.services.rules_upgrade import RulesUpgrade, choose_marker
+from etcd_pinwheel.server_stub.peers.headers import Identity, is_too_old
 from tests.support.server_stub.machine import Machine, put
 
-KEEP, USE_ETCD, USE_LEGACY, _ = RulesMarker
-ETCD, OLD, NEW = Program((3, 7), False), Program((3, 7), True, True), Program((3, 7), True)
+# The hidden fields in published attributes. Stored logs contain these bytes.
+ETCD = b""
+OLD = b"\xc0\x3e\x01"
+KEEP, USE_ETCD, USE_LEGACY = (OLD + b"\xca\x3e\x01" + bytes([marker]) for marker in (1, 2, 3))
+NEW = "this server"
 
 
 def publish(machine, publisher):
-    """Apply the attributes of an etcd, of a 68782b6 member, or of this server with a marker."""
-    if isinstance(publisher, RulesMarker):
-        request = parse_request(publish_request(1, "a", (), publisher).SerializeToString())
-    else:
-        request = publish_request(1, "a", ())
+    """Apply the attributes of this server, or attributes with the given hidden fields."""
+    request = publish_request(1, "a", ())
+    if publisher is not NEW:
         attributes = request.cluster_member_attr_set.member_attributes
         attributes.DiscardUnknownFields()
-        attributes.MergeFromString(b"\xc0\x3e\x01" if publisher is OLD else b"")
+        attributes.MergeFromString(publisher)
     machine(cluster_member_attr_set=request.cluster_member_attr_set)
 
 
@@ -40,6 +37,9 @@ def publish(machine, publisher):
         ([OLD, USE_ETCD, OLD], False, True),
         ([OLD, USE_ETCD, USE_LEGACY], True, True),
         ([USE_LEGACY], True, True),
+        ([NEW], False, False),
+        ([OLD, NEW], False, True),
+        ([USE_LEGACY, NEW], False, True),
     ],
 )
 def test_the_log_selects_the_rules_and_a_restart_keeps_them(log, is_legacy, were_ever_legacy):
@@ -59,53 +59,15 @@ def test_a_store_without_a_selection_is_legacy_unless_the_cluster_has_an_etcd():
     rules = machine.applier.rules
     assert rules.is_legacy
     rules.has_etcd = lambda: True
-    assert (rules.is_legacy, rules.selects_legacy) == (False, True)
+    assert not rules.is_legacy
 
 
-@pytest.mark.parametrize(
-    ("selects_legacy", "others", "marker"),
-    [
-        (True, [], USE_ETCD),
-        (True, [NEW, NEW], USE_ETCD),
-        (True, [NEW, OLD], KEEP),
-        (True, [NEW, None], KEEP),
-        (True, [OLD, ETCD, None], USE_ETCD),
-        (False, [NEW, NEW], KEEP),
-        (False, [OLD, ETCD], KEEP),
-        (False, [OLD, None], KEEP),
-        (False, [OLD, NEW], USE_LEGACY),
-    ],
-)
-def test_the_rules_follow_the_members(selects_legacy, others, marker):
-    assert choose_marker(selects_legacy, others) is marker
-
-
-@pytest.mark.parametrize(("joined", "markers"), [(NEW, [USE_ETCD]), (OLD, [])])
-async def test_a_member_catches_up_before_it_switches_the_rules(joined, markers):
-    others, proposed = [NEW], []
-
-    async def barrier():
-        others.append(joined)
-
-    async def propose(request):
-        proposed.append(rules_marker(request.cluster_member_attr_set.member_attributes))
-
-    await RulesUpgrade(
-        1,
-        SimpleNamespace(name="a", advertise_client_urls=()),
-        SimpleNamespace(selects_legacy=True),
-        SimpleNamespace(other_programs=lambda: others),
-        SimpleNamespace(propose=propose),
-        SimpleNamespace(barrier=barrier),
-    ).review()
-    assert proposed == markers
-
-
-def test_headers_distinguish_old_and_new_members():
+def test_this_server_announces_etcds_rules():
+    """Releases 1.0 and 1.1 read the header, and take a member without it for a legacy one."""
     identity = Identity(1, 2, "3.7.4")
-    assert Program.of(identity.of_request()) == Program.of(identity.of_response()) == NEW
-    assert Program.of({"server": "etcd-pinwheel", "x-server-version": "3.7.4"}) == OLD
-    assert Program.of({"x-server-version": "3.7.4"}) == ETCD
+    for headers in (identity.of_request(), identity.of_response()):
+        assert "x-pinwheel-rules" in headers
+        assert not is_too_old(headers)
 
 
 def alarm_of_a_user(machine):

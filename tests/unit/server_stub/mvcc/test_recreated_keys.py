@@ -39,13 +39,13 @@ def store():
     return store
 
 
-def test_the_hash_is_etcds_and_the_legacy_hash_is_reported(store):
-    """The constants come from etcd 3.7.4 and from release 68782b6."""
+def test_the_hash_is_etcds_when_only_recreated_keys_are_visible(store):
+    """The constant comes from etcd 3.7.4."""
     for each in (store, restarted(store)):
         found = each.hash_by_revision()
-        assert (found.hash, found.legacy_hash) == (1261644816, 429640931)
+        assert (found.hash, found.has_only_recreated_keys) == (1261644816, True)
     put(store, b"later")
-    assert store.hash_by_revision().legacy_hash is None
+    assert not store.hash_by_revision().has_only_recreated_keys
 
 
 def test_a_compaction_keeps_the_value_that_etcd_loses_but_does_not_hash_it(store):
@@ -55,7 +55,7 @@ def test_a_compaction_keeps_the_value_that_etcd_loses_but_does_not_hash_it(store
         assert each.hash_by_revision().hash == HASH_OF_NO_ROWS
 
 
-def test_the_value_is_hashed_while_a_legacy_member_hashes_it(store):
+def test_the_value_is_hashed_after_a_legacy_compaction(store):
     compact(store, is_legacy=True)
     assert store.hash_by_revision().hash == 3780395885
 

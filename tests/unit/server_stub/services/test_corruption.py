@@ -101,10 +101,3 @@ async def test_compactions_are_compared_back_to_a_common_one(theirs, asked, accu
     for _ in range(2):
         await leader.checks.check_compactions(0)
     assert (leader.asked, leader.accused) == (asked, accused)
-
-
-async def test_the_hash_of_a_legacy_member_raises_no_alarm() -> None:
-    leader = Leader({(2, 30): 31, (3, 30): 30})
-    leader.of_compactions = lambda: [KVHash(30, 20, 30, 30, legacy_hash=31)]
-    await leader.checks.check_compactions(0)
-    assert leader.accused == []

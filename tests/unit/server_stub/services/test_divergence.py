@@ -36,7 +36,7 @@ class Member:
     size_bytes = 0
 
     def __init__(self, directory, *hashes, kinds="", jwt=None, interval=30.0):
-        """``kinds`` has a letter per peer: etcd (the default), bundled, legacy or learner (n)."""
+        """``kinds`` has a letter per peer: etcd (the default), bundled or learner (n)."""
         self.hashes = dict(enumerate(hashes, 2))
         self.kinds = dict(enumerate(kinds.ljust(len(hashes), "e"), 2))
         peers = [ClusterMember(i, (), is_learner=kind == "n") for i, kind in self.kinds.items()]
@@ -66,16 +66,13 @@ class Member:
 
     def program(self, member):
         kind = self.kinds.get(member)
-        return kind and SimpleNamespace(is_bundled=kind in "bl")
+        return kind and SimpleNamespace(is_bundled=kind == "b")
 
     def is_bundled(self, member):
-        return self.kinds[member] in "bl"
+        return self.kinds[member] == "b"
 
     def is_etcd(self, member):
         return self.kinds.get(member) in ("e", "n")
-
-    def is_legacy(self, member):
-        return self.kinds[member] == "l"
 
     def raised(self, _):
         return [AlarmMember(memberID=each) for each in self.corrupt]
@@ -128,7 +125,6 @@ class Member:
         ((OTHER, SAME._replace(hash=9)), "", False),
         ((OTHER, PeerUnreachable("down")), "", False),
         ((OTHER, Refused(NO_LEADER)), "", False),
-        ((OTHER, OTHER), "el", False),
         ((OTHER, OTHER), "en", False),
         ((OTHER._replace(compact_revision=6),) * 2, "", False),
     ],
@@ -145,7 +141,8 @@ async def test_one_mismatch_is_not_enough(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "change", [{"keys": []}, {"unhashed": bytes(17)}, {"own": SAME._replace(legacy_hash=1)}]
+    "change",
+    [{"keys": []}, {"unhashed": bytes(17)}, {"own": SAME._replace(has_only_recreated_keys=True)}],
 )
 async def test_a_hash_that_equal_stores_may_not_share_proves_nothing(tmp_path, change):
     member = Member(tmp_path, OTHER, OTHER)
