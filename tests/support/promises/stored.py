@@ -18,11 +18,15 @@ def unpack(archive: str, place: Path) -> Path:
 
 @contextmanager
 def members_on(
-    directory: Path, peer_urls: Mapping[str, str | None], *flags: str, processes: bool = False
+    directory: Path,
+    peer_urls: Mapping[str, str | None],
+    *flags: str,
+    binaries: Mapping[str, Path | None] | None = None,
 ) -> Iterator[list[str]]:
     """Run the members whose data is in a directory, and kill them at the end.
 
-    With ``processes``, each member is a separate process, and the kill is a real SIGKILL.
+    With ``binaries``, each member is a separate process, and the kill is a real SIGKILL. A member
+    runs the program under its name, or else this version's server.
     """
     with ExitStack() as running:
         loop = LoopThread("members")
@@ -33,9 +37,9 @@ def members_on(
             if peer_url:
                 own.append(f"--listen-peer-urls={peer_url}")
             members.append(
-                LocalMember(*own, name=name)
-                if processes
-                else InProcessMember(loop, *own, name=name)
+                InProcessMember(loop, *own, name=name)
+                if binaries is None
+                else LocalMember(*own, name=name, binary=binaries.get(name))
             )
             running.callback(members[-1].close)
             members[-1].launch()
