@@ -79,7 +79,8 @@ prove-console: etcds  ## the console, in a browser too
 	$(PYTEST) tests/integration/console tests/interop/browser tests/project/console
 
 SERVER_TESTS = tests/integration/server_stub tests/interop/differential tests/proofs/differential \
-	tests/interop/test_etcd3aio.py
+	tests/interop/test_etcd3aio.py tests/promises/test_cluster_upgrade.py \
+	tests/promises/test_legacy_apply_rules.py tests/promises/test_stored_promotion.py
 prove-server: etcds  ## the bundled server under faults, and versus etcd
 	$(call two_passes,$(PYTEST) $(SERVER_TESTS))
 

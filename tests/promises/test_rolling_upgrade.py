@@ -1,4 +1,4 @@
-"""Processes of release 1.0.0 and of this version share recipes, as in a rolling upgrade."""
+"""Processes of the last release and of this version share recipes, as in a rolling upgrade."""
 
 import json
 import re
@@ -10,7 +10,6 @@ from urllib.request import urlopen
 import pytest
 
 import etcd_pinwheel
-from benchmarks.support.previous_release import source_of
 from tests.support.effort import scaled
 from tests.support.paths import ROOT
 from tests.support.promises.participant_process import CommandFailed, Participant
@@ -18,18 +17,14 @@ from tests.support.waiting import TIMEOUT_SECONDS, eventually
 
 pytestmark = pytest.mark.process
 
-RELEASE = "2bf4425"
-VERSIONS = {"old": "1.0.0", "new": etcd_pinwheel.__version__}
+VERSIONS = {"old": "1.1.0", "new": etcd_pinwheel.__version__}
 CLIENTS = scaled(3, 5)
 """Per process, in the tests that let them race."""
 
 
 @pytest.fixture(scope="module")
-def processes(tmp_path_factory):
-    try:
-        source = source_of(RELEASE, tmp_path_factory.mktemp(RELEASE))
-    except (LookupError, FileNotFoundError) as error:
-        pytest.skip(f"it needs the repository's history: {error}")
+def processes(released_server):
+    source = released_server.parent / "src"
     with closing(Participant(source)) as old, closing(Participant(ROOT / "src")) as new:
         started = {"old": old, "new": new}
         assert {name: each.call("version") for name, each in started.items()} == VERSIONS

@@ -1,6 +1,6 @@
 """A program that uses recipes on command, so that a test can mix processes of several releases.
 
-It must use only the API of release 1.0.0. Each line of input is a JSON call of a method of
+It must use only the API of the last release. Each line of input is a JSON call of a method of
 ``Commands``, which runs on its own thread. Each line of output is the outcome of a call.
 """
 

@@ -1,7 +1,7 @@
-"""Members of 68782b6 and their logs keep their apply rules until the whole cluster is upgraded.
+"""A stopped cluster of 0.2.0 upgrades with identical data, and its log keeps its apply rules.
 
 The entry that tells the rules apart lowers a permission that shares its key with another one.
-68782b6 replaces the permission, and etcd adds a second one.
+0.2.0 replaces the permission, and etcd adds a second one.
 """
 
 from contextlib import suppress
@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.support.previous_release import server_of
 from etcd_pinwheel import PermissionDenied
 from etcd_pinwheel.server_stub.local import LocalCluster
 from tests.support.mixed_clusters import (
@@ -18,21 +17,16 @@ from tests.support.mixed_clusters import (
     assert_alike,
     client_of,
     enable_auth,
+    let_lead,
 )
+from tests.support.promises.apply_rules import grant_twice
 from tests.support.waiting import wait_for_output
 
 pytestmark = pytest.mark.process
 
 FLAGS = (*STEADY, "--bcrypt-cost=4")
 SWITCHED = "switched to etcd's apply rules"
-
-
-@pytest.fixture(scope="module")
-def old_server(tmp_path_factory):
-    try:
-        return server_of("68782b6", tmp_path_factory.mktemp("68782b6"))
-    except (LookupError, FileNotFoundError) as error:
-        pytest.skip(f"it needs the repository's history: {error}")
+TOO_OLD = "the peer runs etcd-pinwheel 0.2.0"
 
 
 @pytest.fixture(scope="module")
@@ -62,7 +56,8 @@ def lower_a_permission_and_write(member, key):
 def state_of(member):
     with client_of(member, **ROOT) as root:
         keys = [each.key for each in root.range("/", prefix=True).kvs]
-        return keys, root.auth.permissions_of("app"), root.auth.status().revision
+        roles = {role: root.auth.permissions_of(role) for role in sorted(root.auth.roles())}
+        return keys, roles, root.auth.status().revision
 
 
 def upgrade(member, command):
@@ -71,9 +66,11 @@ def upgrade(member, command):
     member.start()
 
 
-@pytest.mark.parametrize("store", ["behind the log", "rebuilt from the log"])
-def test_a_log_replays_to_the_same_state(old_server, new_command, store):
-    with LocalCluster(*FLAGS, "--backend-batch-interval=1h", binaries=[old_server]) as cluster:
+@pytest.mark.parametrize(
+    "store", ["behind the log", pytest.param("rebuilt from the log", marks=pytest.mark.slow)]
+)
+def test_a_log_replays_to_the_same_state(legacy_server, new_command, store):
+    with LocalCluster(*FLAGS, "--backend-batch-interval=1h", binaries=[legacy_server]) as cluster:
         (member,) = cluster
         add_app(member)
         member.stop()
@@ -89,26 +86,53 @@ def test_a_log_replays_to_the_same_state(old_server, new_command, store):
         wait_for_output(member, SWITCHED)
 
 
-def test_old_and_new_members_stay_equal_during_a_rolling_upgrade(old_server, new_command):
-    with LocalCluster(*FLAGS, binaries=[old_server] * 3) as cluster:
-        a, b, c = cluster
+@pytest.mark.slow
+def test_a_stopped_cluster_upgrades_with_identical_data(legacy_server, new_command):
+    with LocalCluster(*FLAGS, binaries=[legacy_server] * 3) as cluster:
+        a, _, lagging = cluster
         add_app(a)
         cluster.log_in(**ROOT)
+        let_lead(cluster, a, **ROOT)
+        lagging.kill()
         assert not lower_a_permission_and_write(a, "/before")
-        joined = cluster.add_member(binary=None)
-        for member in (a, b):
-            upgrade(member, new_command)
-            cluster.wait_for_leader()
-            assert not lower_a_permission_and_write(c, f"/old-{member.name}")
-            assert not lower_a_permission_and_write(member, f"/new-{member.name}")
-        assert_alike(cluster, **ROOT)
-        assert len({repr(state_of(member)) for member in cluster}) == 1
-        assert not any(SWITCHED in member.output for member in cluster)
+        with client_of(a, **ROOT) as root:
+            grant_twice(root, "before", "/before")
+            assert len(root.auth.permissions_of("before")) == 2
+        before = state_of(a)
 
-        upgrade(c, new_command)
-        for member in (a, b, c, joined):
+        for member in cluster:
+            member.kill()
+            member.command = new_command
+        cluster.start()
+        for member in cluster:
             wait_for_output(member, SWITCHED)
-        cluster.wait_for_leader()
+            assert state_of(member) == before, "the lagging member applied the old rules too"
+
+        with client_of(a, **ROOT) as root:
+            grant_twice(root, "after", "/after")
+            assert len(root.auth.permissions_of("after")) == 3, "etcd's rules apply"
         cluster.add_member(binary=None)
         assert_alike(cluster, **ROOT)
         assert len({repr(state_of(member)) for member in cluster}) == 1
+
+
+@pytest.mark.slow
+def test_a_member_upgraded_alone_rejects_its_peers_and_logs_the_fix(legacy_server, new_command):
+    with LocalCluster(*FLAGS, binaries=[legacy_server] * 3) as cluster:
+        a, _, early = cluster
+        add_app(a)
+        cluster.log_in(**ROOT)
+        let_lead(cluster, a, **ROOT)
+        early.kill()
+        early.command = new_command
+        early.launch()
+        wait_for_output(early, f"{a.peer_url}: {TOO_OLD}")
+        wait_for_output(early, f'"error":"{TOO_OLD}')
+        assert not lower_a_permission_and_write(a, "/meanwhile")
+        assert SWITCHED not in early.output
+        before = state_of(a)
+
+        for member in cluster:
+            member.kill()
+            member.command = new_command
+        assert [state_of(member) for member in cluster.start()] == [before] * 3
