@@ -5,4 +5,4 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 DATA = ROOT / "tests" / "data"
 PROMISES = ROOT / "tests" / "promises"
-"""The frozen APIs, applications and data of earlier releases."""
+"""The last release's API and applications, and the stored data of every release."""

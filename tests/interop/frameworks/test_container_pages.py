@@ -169,10 +169,6 @@ class Pod:
         read_only = self._spec["securityContext"]["readOnlyRootFilesystem"]
         self.container = node.start(image, command or image.command, environ, mounts, read_only)
 
-    def has_probe(self, kind: str) -> bool:
-        """The pages of earlier releases give etcd no startup probe."""
-        return f"{kind}Probe" in self._spec
-
     def passes(self, kind: str) -> bool:
         """Probe once, within the probe's time."""
         probe: dict[str, Any] = self._spec[f"{kind}Probe"]
@@ -200,7 +196,7 @@ def test_the_pods_start_in_any_order_and_survive_a_lost_one(
 
     # No name resolves yet: all live, and none is ready
     for pod in (shop, *pods.values()):
-        assert not pod.has_probe("startup") or pod.comes_to_pass("startup")
+        assert pod.comes_to_pass("startup")
         assert pod.comes_to_pass("liveness")
         assert not pod.passes("readiness")
         pod.container.assert_confined()

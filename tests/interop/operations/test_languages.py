@@ -82,10 +82,9 @@ def assert_it_does_the_steps(
     ran = subprocess.run(
         [*program, server.client_url], capture_output=True, text=True, timeout=60, check=False
     )
-    key = "colour" if "colour" in ran.stdout else "color"  # as spelled in earlier releases
-    assert (ran.stdout, ran.stderr, ran.returncode) == (SAID.replace("color", key), "", 0)
+    assert (ran.stdout, ran.stderr, ran.returncode) == (SAID, "", 0)
     with Client(server.endpoint) as etcd:
-        color, online = etcd.get(key), etcd.get(f"online/{language}")
+        color, online = etcd.get("color"), etcd.get(f"online/{language}")
     assert color is not None
     assert color.text == "green"
     assert online is not None

@@ -1,4 +1,4 @@
-"""Requirements for today's Kubernetes manifests that those of earlier releases need not meet."""
+"""Requirements for the Kubernetes manifests in the manual."""
 
 import pytest
 import yaml

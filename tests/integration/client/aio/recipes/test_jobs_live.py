@@ -54,7 +54,7 @@ def test_a_job_is_not_taken_before_it_is_due(etcd: Any, direct: Client) -> None:
     with pytest.raises(WaitTimedOut):
         queue.take(ttl=60, timeout=SHORT).open()
     assert queue.count() == 2
-    assert direct.count("jobs.queue/jobs/", prefix=True) == 0, "where earlier versions look"
+    assert direct.count("jobs.queue/jobs/", prefix=True) == 0, "delayed jobs are under later/"
 
 
 def test_a_due_job_overtakes_a_backlog(etcd: Any) -> None:
