@@ -201,11 +201,10 @@ def cleaning_up(owner: Environment) -> Iterator[None]:
     if find is None:
         yield
         return
-    token = is_simulated_work.set(False)
     try:
-        yield
+        with is_simulated_work.set(False):
+            yield
     finally:
-        is_simulated_work.reset(token)
         simulations[get_ident()] = find
 
 

@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import AsyncIterator, Mapping
+from itertools import batched
 from typing import Final
 
 from ..client.results import KeyValue, RangeResult
@@ -62,8 +63,6 @@ async def each_at(
     etcd: Reader, revisions: Mapping[bytes, int]
 ) -> AsyncIterator[tuple[bytes, KeyValue | None]]:
     """Yield each key with its state at the given revision, where 0 means the latest."""
-    keys = list(revisions)
-    for start in range(0, len(keys), MAX_GETS):
-        part = {key: revisions[key] for key in keys[start : start + MAX_GETS]}
-        for found in (await etcd.get_each(part)).items():
+    for batch in batched(list(revisions.items()), MAX_GETS, strict=False):
+        for found in (await etcd.get_each(dict(batch))).items():
             yield found

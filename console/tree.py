@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from heapq import nlargest
+from itertools import batched
 from typing import Final
 
 from ..client.keys import prefix_end
@@ -109,8 +110,7 @@ async def _counts(
 ) -> Counter[bytes]:
     """Count the keys of each prefix within a readable range."""
     found: Counter[bytes] = Counter()
-    for start in range(0, len(prefixes), PAGE_KEYS):
-        batch = prefixes[start : start + PAGE_KEYS]
+    for batch in batched(prefixes, PAGE_KEYS, strict=False):
         parts = [each for prefix in batch if (each := part.part(KeyRange.prefix(prefix)))]
         reads = (etcd.count(each.start, each.end, revision=revision) for each in parts)
         found.update(dict(zip(batch, await asyncio.gather(*reads), strict=True)))

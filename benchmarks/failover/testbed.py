@@ -6,7 +6,7 @@ Members are identified by name.
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from itertools import combinations, cycle
-from typing import Any, Final, Protocol, TypeAlias, TypeVar
+from typing import Any, Final, Protocol
 
 from ...client.aio.client import AsyncClient
 from ...client.config import Config
@@ -16,8 +16,7 @@ from .job import Job
 from .recording import Recording
 from .scenario import Scenario
 
-T = TypeVar("T")
-Slow: TypeAlias = T | Awaitable[T]
+type Slow[T] = T | Awaitable[T]
 """The result of a call that blocks in a live run, and is a coroutine in a simulation."""
 
 KEY_PREFIX: Final = "benchmark/failover/"

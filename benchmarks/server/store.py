@@ -11,6 +11,7 @@ import statistics
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
+from itertools import batched
 from pathlib import Path
 from typing import Final
 
@@ -79,10 +80,9 @@ def _written_bytes(process: psutil.Process) -> int:
 
 def _put(server: Server, names: Sequence[bytes], value_bytes: int) -> None:
     per_txn = max(min(MAX_TXN_BYTES // (value_bytes + 1), MAX_PUTS_PER_TXN), 1)
-    for start in range(0, len(names), per_txn):
+    for batch in batched(names, per_txn, strict=False):
         puts = [
-            RequestOp(request_put=PutRequest(key=name, value=bytes(value_bytes)))
-            for name in names[start : start + per_txn]
+            RequestOp(request_put=PutRequest(key=name, value=bytes(value_bytes))) for name in batch
         ]
         server.call(rpcs.KV_TXN, TxnRequest(success=puts))
 

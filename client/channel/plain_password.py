@@ -1,11 +1,10 @@
 """The warning about credentials that are sent in plaintext."""
 
-import warnings
 from collections.abc import Sequence
 
 from ...base import environment
 from ..runtime import events
-from ..runtime.stacklevel import caller_stacklevel
+from ..runtime.warning import warn
 
 
 class InsecurePasswordWarning(UserWarning):
@@ -22,4 +21,4 @@ def warn_plaintext_credentials(urls: Sequence[str], secret: str = "password") ->
         return
     text = f"the {secret} is sent in plaintext to {', '.join(urls)}: use https:// or etcds://"
     events.password_in_the_open(urls)
-    warnings.warn(text, InsecurePasswordWarning, stacklevel=caller_stacklevel())
+    warn(text, InsecurePasswordWarning)

@@ -6,14 +6,13 @@ startup fast.
 
 import os
 import re
-import warnings
 from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Final
 
 from ..endpoints import PathLike, is_connection_url
 from ..errors import ConfigError
-from ..runtime.stacklevel import caller_stacklevel
+from ..runtime.warning import warn
 from .schema import DEFAULT_POLICY, NAMES, POLICY_TABLES, check_names, parse_texts
 from .source import Source
 lazy from .file import read_file
@@ -99,7 +98,7 @@ def warn_of_empty_file(sources: Sequence[Source], default: str) -> None:
         "endpoints" in _with_exclusions(each.settings) for each in sources
     ):
         text = f"{name} is empty, so the client uses the default endpoint {default}"
-        warnings.warn(text, EmptyConfigWarning, stacklevel=caller_stacklevel())
+        warn(text, EmptyConfigWarning)
 
 
 def _read_environment(environ: Mapping[str, str]) -> Source:

@@ -1,7 +1,7 @@
 """Retrying an idempotent write until its outcome is known."""
 
 from collections.abc import Callable
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from ...base import environment
 from ..error_handler.backoff import BackoffSequence
@@ -11,12 +11,10 @@ from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import CallError, LeaseNotFound, NotSent, Refused
 from ..runtime.flow import Flow, Sleep
 
-T = TypeVar("T")
-
 FIRST_BACKOFF_SECONDS: Final = 0.05
 MAX_BACKOFF_SECONDS: Final = 1.0
 
-TimedCall: TypeAlias = Callable[[float, list[AttemptError]], Flow[T]]
+type TimedCall[T] = Callable[[float, list[AttemptError]], Flow[T]]
 """Makes a call with a timeout in seconds. The list collects attempts that may have been applied."""
 
 

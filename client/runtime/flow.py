@@ -12,7 +12,7 @@ Rule 2: a step is plain data, so a test can play the runtime.
 from collections.abc import Callable, Generator, Mapping
 from traceback import walk_tb
 from types import CodeType
-from typing import Any, Final, NamedTuple, NoReturn, Protocol, TypeAlias, TypeVar
+from typing import Any, Final, NamedTuple, NoReturn, Protocol, TypeAlias
 
 from google.protobuf.message import Message
 
@@ -25,8 +25,6 @@ from ..metadata import Metadata as Metadata
 from ..metadata import override
 from .in_flight import InFlight
 from .shared_work import Latch
-
-T = TypeVar("T")
 
 DEADLINE_TEXT: Final = "Deadline Exceeded"
 """gRPC's message for a call whose deadline has passed."""
@@ -138,7 +136,7 @@ Step: TypeAlias = (
     | CallBlocking
 )
 
-Flow: TypeAlias = Generator[Step, Any, T]
+type Flow[T] = Generator[Step, Any, T]
 """An operation in progress that returns a ``T``. Use ``yield from`` to wait for it."""
 
 

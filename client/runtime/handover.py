@@ -60,11 +60,8 @@ def run_with_handover[T](
             return context.run(drive, partial(_execute_until_signal, execute, shield), None)
         except Handover as handover:
             step = Resume(handover.resume)
-        token = _is_lent.set(True)
-        try:
+        with _is_lent.set(True):
             result: T = move(lambda: context.run(drive, execute_moved, step))
-        finally:
-            _is_lent.reset(token)
         return result
 
     # A token resets its variable only in the context that issued it, so that context moves along

@@ -36,7 +36,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from math import inf
 from random import Random
-from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
+from typing import Any, Final, NamedTuple
 
 from ...protos.errors import Code
 from ...protos.etcdserverpb import ResponseHeader
@@ -45,8 +45,6 @@ from ..error_handler.backoff import BackoffSequence
 from ..errors import NoLeader, TimedOut
 from ..server_profile import Profile
 from .throttle import Throttle
-
-Q = TypeVar("Q")
 
 STABLE_SECONDS: Final = 1.0
 """A stream that served for this long counts as healthy, and resets the backoff when it breaks."""
@@ -200,7 +198,7 @@ class ReadVersion:
     """The stream's sequence number, to be passed back with the result."""
 
 
-Action: TypeAlias = (
+type Action[Q] = (
     OpenStream
     | SendMessage[Q]
     | CancelStream
@@ -216,7 +214,7 @@ Action: TypeAlias = (
     | SummarizeRange
     | ReadVersion
 )
-Actions: TypeAlias = Sequence[Action[Q]]
+type Actions[Q] = Sequence[Action[Q]]
 
 
 class StreamView(NamedTuple):

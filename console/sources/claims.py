@@ -4,6 +4,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import batched
 from time import monotonic
 from typing import Final
 
@@ -216,8 +217,7 @@ class Claims(HistorySource):
                 self._cache[key] = cached
             else:
                 missing.append(key)
-        for begin in range(0, len(missing), MAX_CONCURRENT_READS):
-            batch = missing[begin : begin + MAX_CONCURRENT_READS]
+        for batch in batched(missing, MAX_CONCURRENT_READS, strict=False):
             for kv in filter(None, await asyncio.gather(*map(self.etcd.get, batch))):
                 is_claim = is_named_after(kv.key, kv.lease)  # other values may be large
                 self._cache[kv.key] = kv if is_claim else replace(kv, value=b"")

@@ -7,11 +7,9 @@ requests responsive, :mod:`..replication.consensus` (log entries) and :mod:`..ap
 """
 
 from collections.abc import Generator, Iterator
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
-T = TypeVar("T")
-
-Work: TypeAlias = Generator[None, None, T]
+type Work[T] = Generator[None, None, T]
 """A generator that yields after each slice and returns the result."""
 
 KEYS_PER_SLICE: Final = 500

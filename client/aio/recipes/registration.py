@@ -28,7 +28,7 @@ from ...runtime.async_waiting import (
     undone_by,
 )
 from ...runtime.clock import monotonic
-from ...runtime.stacklevel import caller_stacklevel
+from ...runtime.warning import warn
 from ..recipe_core import AsyncRecipeCore, endpoint_urls
 from .presence import AsyncPresence, Entries
 
@@ -206,7 +206,7 @@ class AsyncRegistration:
         own = self.instance.address
         text = f"{self._options.service!r} is registered as {own}, which no other machine can reach"
         advice = f"pass a reachable address to register(), or {own!r} if all consumers are local"
-        warnings.warn(f"{text}: {advice}", UserWarning, stacklevel=caller_stacklevel())
+        warn(f"{text}: {advice}", UserWarning)
 
     @shielded
     @cleanup

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import is_dataclass
-from typing import Any, TypeAlias, TypeVar, cast, get_origin
+from typing import Any, cast, get_origin
 
 lazy from pydantic import PydanticUserError, TypeAdapter
 
@@ -11,9 +11,7 @@ from ...arguments import plain_function
 from ...errors import InvalidArgument
 from ...stored_json import load_json
 
-V = TypeVar("V")
-
-As: TypeAlias = type[V] | Callable[[bytes], V]
+type As[V] = type[V] | Callable[[bytes], V]
 """A decoding target: a type such as ``bytes``, ``str`` or ``int``; a dataclass, pydantic model or
 generic such as ``list[int]``, stored as JSON; or a function of bytes, such as ``json.loads``."""
 

@@ -19,7 +19,6 @@ from ...recipes.discovery.layouts import Layout, OwnLayout
 from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
-from ...runtime.stacklevel import caller_stacklevel
 from ...runtime.waiting import (
     Event,
     check_callback,
@@ -30,6 +29,7 @@ from ...runtime.waiting import (
     sleep,
     undone_by,
 )
+from ...runtime.warning import warn
 from ..recipe_core import RecipeCore, endpoint_urls
 from .presence import Entries, Presence
 
@@ -207,7 +207,7 @@ class Registration:
         own = self.instance.address
         text = f"{self._options.service!r} is registered as {own}, which no other machine can reach"
         advice = f"pass a reachable address to register(), or {own!r} if all consumers are local"
-        warnings.warn(f"{text}: {advice}", UserWarning, stacklevel=caller_stacklevel())
+        warn(f"{text}: {advice}", UserWarning)
 
     @shielded
     @cleanup

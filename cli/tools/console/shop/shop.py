@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import batched
 from random import Random
 from types import TracebackType
 from typing import Final, Self, TypeAlias
@@ -98,8 +99,8 @@ class Shop:
 
     async def _put(self, keys: Mapping[str, str]) -> None:
         puts = [put(key, value) for key, value in keys.items()]
-        for start in range(0, len(puts), MAX_TXN_OPS):
-            await self._etcd.commit(Txn().then(*puts[start : start + MAX_TXN_OPS]))
+        for batch in batched(puts, MAX_TXN_OPS, strict=False):
+            await self._etcd.commit(Txn().then(*batch))
 
     async def _write(self, step: Write) -> None:
         if step.value is None:
