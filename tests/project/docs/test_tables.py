@@ -6,6 +6,7 @@
 import re
 import subprocess
 import sys
+from annotationlib import Format, get_annotations
 from collections.abc import Iterable
 from dataclasses import fields
 from pathlib import Path
@@ -63,9 +64,9 @@ TYPES = {
 
 
 def test_settings() -> None:
-    defaults = Config()
+    defaults, types = Config(), get_annotations(Config, format=Format.STRING)
     expected = [
-        [f"`{field.name}`", TYPES[str(field.type)], f"`{_default(defaults, field.name)}`"]
+        [f"`{field.name}`", TYPES[types[field.name]], f"`{_default(defaults, field.name)}`"]
         for field in fields(Config)
     ]
     told = rows_under(DOCS / "client" / "configuration.md", "Setting")

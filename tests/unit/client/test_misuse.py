@@ -2,6 +2,7 @@
 
 import inspect
 import re
+from annotationlib import Format
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -49,12 +50,12 @@ def operations(etcd: Client) -> Iterator[tuple[str, Callable[..., Any]]]:
 
 def misuses(name: str, method: Callable[..., Any]) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield each parameter with each of its invalid values."""
-    parameters = inspect.signature(method).parameters.values()
+    parameters = inspect.signature(method, annotation_format=Format.STRING).parameters.values()
     required = {one.name: VALID[one.name] for one in parameters if one.default is one.empty}
     for one in parameters:
         if (name, one.name) in TRUTHY:
             continue
-        for wrong in INVALID.get(str(one.annotation), [object()]):
+        for wrong in INVALID.get(one.annotation, [object()]):
             yield one.name, {**required, one.name: wrong}
 
 

@@ -1,5 +1,6 @@
 """Every duration can be written with a unit, in every source of settings."""
 
+from annotationlib import Format, get_annotations
 from dataclasses import fields
 from random import Random
 
@@ -46,7 +47,8 @@ def read(request, tmp_path):
 
 def test_every_duration_setting_accepts_a_unit(read):
     read_values = {name: getattr(read(name, "1m30s"), name) for name in DURATIONS}
-    assert read_values == {each.name: 90 for each in fields(Config) if "float" in each.type}
+    types = get_annotations(Config, format=Format.STRING)
+    assert read_values == {name: 90 for name, text in types.items() if "float" in text}
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("3s", 3), ("500ms", 0.5), ("1.5h", 5400), ("2", 2)])

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel import AsyncClient, Client, InvalidArgument
+from etcd_pinwheel import AsyncClient, Client, InvalidArgument, KeyValue
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.error_handler.backoff import Backoff, QuorumBackoff
@@ -96,7 +96,7 @@ def test_methods_show_the_operations_name_docstring_and_signature() -> None:
         assert parameters[0] == "self"
         assert "timeout" in parameters
         assert parameters == list(inspect.signature(theirs).parameters)
-    assert inspect.signature(Client.get).return_annotation == "KeyValue | None"
+    assert inspect.signature(Client.get).return_annotation == KeyValue | None
 
 
 def test_a_wrong_argument_raises_pythons_type_error() -> None:

@@ -3,6 +3,7 @@
 import inspect
 import subprocess
 import sys
+from annotationlib import Format, get_annotations
 from typing import Any
 
 import pytest
@@ -79,7 +80,7 @@ def test_a_servers_message_is_escaped_in_tracebacks(caplog: pytest.LogCaptureFix
 EVENTS = [
     name
     for name, function in inspect.getmembers(events, inspect.isfunction)
-    if function.__annotations__.get("return") == "None"
+    if get_annotations(function, format=Format.STRING).get("return") == "None"
     and not name.startswith("_")
     and name != "report_repetitions"
 ]
@@ -102,7 +103,7 @@ def emit(name):
     if name == "alarm_blocks":
         examples["Exception"] = NoSpace("full", code=Code.RESOURCE_EXHAUSTED)
     function = getattr(events, name)
-    parameters = inspect.signature(function).parameters.values()
+    parameters = inspect.signature(function, annotation_format=Format.STRING).parameters.values()
     function(*(examples[each.annotation] for each in parameters if each.kind != each.VAR_KEYWORD))
 
 
