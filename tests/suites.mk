@@ -113,7 +113,7 @@ prove-packaging:  ## every way to install or bundle the package
 	$(PYTEST) tests/project/test_wheel.py tests/proofs/packaging
 
 prove-types: types  ## both type checkers, on the source and on its callers
-	$(PYTEST) tests/project/test_types.py
+	$(PYTEST) tests/project/test_types.py tests/promises/test_surface.py
 
 ON_3_5 = COMPARE_WITH=3.5 $(OLDEST_PYTEST) --variant=etcd,sync,grpcio
 OLDEST_BUNDLED = $(OLDEST_PYTEST) --variant=bundled,sync,grpcio

@@ -93,6 +93,7 @@ def test_additions_are_allowed(old: str, new: str) -> None:
     assert list(breakage({"f": old}, {"f": new, "g": "() -> int"})) == []
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_type_checkers_accept_the_released_calls(tmp_path: Path) -> None:
     """They must know the types: a signature that has become Any is an error in the program."""
