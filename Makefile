@@ -128,14 +128,11 @@ $(STAMP): pyproject.toml constraints.txt
 		--editable '.[dev]'
 	@touch $@
 
-# The last two lines are the part of the interop extra that tests/integration/client needs
+# Applications pin protobuf and gRPC. This directory shadows them with their lower bounds.
 $(OLDEST)/.installed: $(STAMP)
-	$(PYTHON) -m venv --clear --without-pip $(OLDEST)
-	$(PYTHON) -m tests.support.oldest_dependencies > $(OLDEST)/constraints.txt
-	$(BIN)/uv --quiet pip install --python $(OLDEST) --constraint $(OLDEST)/constraints.txt \
-		--editable '.[test]' \
-		anyio APScheduler dynaconf eventlet gevent gunicorn opentelemetry-instrumentation-grpc pydantic-settings \
-		"pyuwsgi; sys_platform == 'linux'"
+	rm -rf $(OLDEST)
+	$(BIN)/uv --quiet pip install --python $(BIN)/python --target $(OLDEST) \
+		$$(sed -nE 's/^ *"(grpcio|grpcio-health-checking|protobuf)>=([0-9.]+).*/\1==\2/p' pyproject.toml)
 	@touch $@
 
 $(DOCS)/.installed: pyproject.toml constraints.txt

@@ -3,7 +3,6 @@
 # Tests of real processes spend most of their time waiting, so there are more workers than cores
 WORKERS ?= 6
 PYTEST = $(BIN)/python -m pytest $(PYTEST_OPTIONS)
-OLDEST_PYTEST = ETCD_PINWHEEL_TRANSPORT=grpcio $(OLDEST)/bin/python -m pytest $(PYTEST_OPTIONS)
 WINE = $(BIN)/python -m tests.support.wine
 
 # $(call two_passes,COMMAND[,MARKERS]): run with $(WORKERS) workers, and the timing tests with two
@@ -15,7 +14,7 @@ endef
 STAGES = gate-integration gate-oldest gate-smoke gate-windows
 AREAS = prove-client prove-releases prove-compat prove-frameworks prove-cli prove-console \
 	prove-server prove-mixed prove-kubernetes prove-consistency prove-simulation prove-properties \
-	prove-search prove-benchmarks prove-docs prove-packaging prove-types prove-versions prove-latest \
+	prove-search prove-benchmarks prove-docs prove-packaging prove-types prove-latest \
 	prove-windows prove-macos
 
 .PHONY: test-all integration prove combinations soak $(STAGES) $(AREAS)
@@ -33,8 +32,8 @@ gate-integration: etcds
 	$(call two_passes,$(PYTEST) --one-variant $(GATE_TESTS),not slow)
 
 gate-oldest: $(OLDEST)/.installed
-	COMPARE_WITH=3.4 $(OLDEST_PYTEST) --variant=etcd,grpcio tests/contract \
-		--numprocesses $(WORKERS) -m "not timing"
+	PYTHONPATH=$(abspath $(OLDEST)) ETCD_PINWHEEL_TRANSPORT=grpcio COMPARE_WITH=3.4 $(PYTEST) \
+		--variant=etcd,grpcio tests/contract tests/unit/protos --numprocesses $(WORKERS) -m "not timing"
 
 gate-smoke: etcds
 	$(PYTEST) tests/platforms/test_smoke.py \
@@ -47,7 +46,7 @@ gate-windows:
 
 prove: $(AREAS)  ## all of the following prove-* targets
 
-SHALLOW_AREAS = prove-versions prove-latest prove-windows prove-macos
+SHALLOW_AREAS = prove-latest prove-windows prove-macos
 $(filter-out $(SHALLOW_AREAS),$(AREAS)): export THOROUGH = 1
 
 prove-client: etcds  ## the client with every server, API and transport
@@ -55,13 +54,15 @@ prove-client: etcds  ## the client with every server, API and transport
 	$(call two_passes,$(PYTEST) tests/integration/client)
 	$(PYTEST) tests/promises/test_rolling_upgrade.py
 
-# Each release gets another client API, and prove-versions covers 3.5. The server follows etcd 3.7,
-# so of the differential tests, only the command-line comparisons depend on the release.
+# Each release gets another client API. The server follows etcd 3.7, so of the differential tests,
+# only the command-line comparisons depend on the release.
 COMMAND_LINES = tests/interop/differential/test_*command*.py tests/interop/differential/test_etcdctl*.py
 ON_3_6 = COMPARE_WITH=3.6 $(PYTEST) --variant=etcd,uvloop,http2 $(COMMAND_LINES)
+ON_3_5 = COMPARE_WITH=3.5 ETCD_PINWHEEL_TRANSPORT=grpcio $(PYTEST) --variant=etcd,sync,grpcio
 ON_3_4 = COMPARE_WITH=3.4 $(PYTEST) --variant=etcd,async,http2
-prove-releases: etcds  ## the client against etcd 3.6 and 3.4
+prove-releases: etcds  ## the client against etcd 3.4 to 3.6
 	$(call two_passes,$(ON_3_6) tests/integration/client,real_etcd and not release_independent)
+	$(call two_passes,$(ON_3_5) tests/integration/client)
 	$(call two_passes,$(ON_3_4) tests/integration/client,per_release)
 
 prove-compat: etcds  ## python-etcd3's interface and its own test suites
@@ -114,15 +115,6 @@ prove-packaging:  ## every way to install or bundle the package
 
 prove-types: types  ## both type checkers, on the source and on its callers
 	$(PYTEST) tests/project/test_types.py tests/promises/test_surface.py
-
-ON_3_5 = COMPARE_WITH=3.5 $(OLDEST_PYTEST) --variant=etcd,sync,grpcio
-OLDEST_BUNDLED = $(OLDEST_PYTEST) --variant=bundled,sync,grpcio
-prove-versions: etcds $(OLDEST)/.installed  ## the oldest allowed dependencies, and etcd 3.5
-	$(call two_passes,$(ON_3_5) tests/integration/client)
-	$(OLDEST_BUNDLED) tests/contract tests/integration/cli tests/unit
-	$(BIN)/uv --quiet pip install --python $(OLDEST) --upgrade --target $(OLDEST)/newest 'protobuf<8'
-	PYTHONPATH=$(abspath $(OLDEST))/newest $(OLDEST_BUNDLED) tests/contract/test_kv.py \
-		tests/contract/test_watch.py tests/unit/client/transport tests/unit/protos
 
 # The tests of the code that is closest to other libraries. The environment is new each time, because
 # new releases appear without any change here.

@@ -39,7 +39,6 @@ jobs:
           - prove-docs
           - prove-packaging
           - prove-types
-          - prove-versions
           - prove-latest
           - prove-windows
           - prove-macos
