@@ -11,7 +11,9 @@ from tests.support.growth.measure import FULL_SIZES, GATE_SIZES, METRICS, measur
 from tests.support.growth.workloads import WORKLOADS
 from tests.support.markdown import rows_under
 
-pytestmark = pytest.mark.timeout(600)  # 200 clients can take a minute of CPU time
+# 200 clients can take a minute of CPU time. A long timeout deals the tests out to all workers, and
+# each of them would repeat the measurement.
+pytestmark = pytest.mark.timeout(scaled(120, 600))
 
 FEW, MANY = scaled(GATE_SIZES, FULL_SIZES)
 REGENERATE = "run: python -m tests.support.growth --write"
