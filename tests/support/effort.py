@@ -2,6 +2,8 @@
 
 import os
 
+import pytest
+
 THOROUGH = os.environ.get("THOROUGH") == "1"
 
 
@@ -11,3 +13,8 @@ def scaled[T](quick: T, thorough: T) -> T:
     ``make prove`` repeats the unit tests that use Hypothesis or have the ``scaled`` marker.
     """
     return thorough if THOROUGH else quick
+
+
+def first_in_gate(first, *others):
+    """Return the values of a parameter, with all but the first left to ``make prove``."""
+    return [first, *(pytest.param(each, marks=pytest.mark.slow) for each in others)]

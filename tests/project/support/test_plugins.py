@@ -72,6 +72,12 @@ def test_every_value_runs_in_as_few_cases_as_the_largest_parameter_has_values(ca
     ]
 
 
+def test_a_sampled_test_is_slow_except_for_cases_that_use_each_value(pytester, run):
+    file = pytester.makepyfile(MATRIX.format(name="test_put").replace("process", "sampled"))
+    run("matrix", file, "-m", "not slow").assert_outcomes(passed=3, deselected=21)
+    run("matrix", file).assert_outcomes(passed=24)
+
+
 def test_renaming_a_test_keeps_its_cases(cases):
     assert cases(name="test_a") == cases(name="test_b") == cases(name="test_anything_else")
 

@@ -6,6 +6,7 @@ from benchmarks.client import availability, overload
 from etcd_pinwheel.benchmarks.failover.benchmark import Benchmark
 from etcd_pinwheel.benchmarks.failover.plan import make_plan
 from etcd_pinwheel.benchmarks.failover.scenario import Via
+from tests.support.effort import first_in_gate
 
 pytestmark = pytest.mark.usefixtures("default_transport")
 
@@ -27,6 +28,7 @@ def test_the_benchmark_runs_every_file():
     assert sorted(f"fleet-{name}" for name in overload.SCENARIOS) == FLEETS
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("via", [Via.DIRECT, Via.LOAD_BALANCER])
 @pytest.mark.parametrize("name", NAMES)
 def test_the_default_policy_meets_the_thresholds(name, via, tmp_path):
@@ -35,7 +37,7 @@ def test_the_default_policy_meets_the_thresholds(name, via, tmp_path):
     assert availability.has_passed(benchmark)
 
 
-@pytest.mark.parametrize("name", FLEETS)
+@pytest.mark.parametrize("name", first_in_gate(*FLEETS))
 def test_a_small_fleet_of_the_default_policy_meets_the_thresholds(name, tmp_path):
     path, options = availability.FOLDER / f"{name}.toml", {"clients": 20}
     plan = make_plan(scenario=path, balancers=["health_aware"], options=options, simulate=True)

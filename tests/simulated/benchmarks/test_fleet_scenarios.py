@@ -59,6 +59,7 @@ def test_the_start_of_a_fleet_is_not_counted(bench, via):
     assert 8 <= measured["RPCs per client"] < 12
 
 
+@pytest.mark.slow
 def test_a_fleet_starts_gently_and_pays_for_its_logins(bench):
     fault = 'fault = [{kind = "restart", target = "all"}]'
     text = f"workload = {{clients = 150, lease_ttl = 9, duration = 12}}\n{fault}"

@@ -10,6 +10,7 @@ from etcd_pinwheel.benchmarks.failover.scenario import Scenario
 from etcd_pinwheel.benchmarks.failover.schema import with_options
 from etcd_pinwheel.benchmarks.failover.simulated import run_simulated
 from etcd_pinwheel.server_stub.faults import Fault, Kind
+from tests.support.effort import first_in_gate
 
 pytestmark = pytest.mark.usefixtures("default_transport")
 
@@ -72,7 +73,7 @@ def test_a_member_recovers_only_when_its_last_fault_ends(kind):
     assert "m1" in serving(outcome, 6, 14)
 
 
-@pytest.mark.parametrize("kind", [Kind.KILL, Kind.PAUSE, Kind.PARTITION])
+@pytest.mark.parametrize("kind", first_in_gate(Kind.KILL, Kind.PAUSE, Kind.PARTITION))
 def test_a_rolling_restart_does_not_repair_another_fault(kind):
     outcome = run(Fault(kind, at=1), Fault(Kind.ROLLING_RESTART), members=5)
     other, *restarts = outcome.injections
@@ -93,6 +94,7 @@ def test_roles_are_resolved_when_each_fault_begins():
     assert len({*kill.members, *first.members, *second.members}) == 3
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("members", [3, 4])
 @pytest.mark.parametrize("target", ["minority", "majority"])
 def test_only_a_majority_costs_the_quorum_and_the_cluster_recovers(target, members):

@@ -130,6 +130,7 @@ def test_the_default_run_equals_a_configuration_that_only_names_the_balancer(ben
     assert saved()["runs"] != default["runs"]
 
 
+@pytest.mark.slow
 def test_other_policies_do_not_change_the_results_of_a_policy(bench):
     stop, pause = 'kind = "stop", at = 2, duration = 6', 'kind = "pause", at = 2.3, duration = 2.5'
     Path("s.toml").write_text(f"fault = [{{{stop}}}, {{{pause}}}]")

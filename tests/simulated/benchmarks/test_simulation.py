@@ -20,6 +20,7 @@ def readme_row(first_cell):
     return [cell.strip() for cell in row.split("|")]
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)  # make prove simulates the whole benchmark five times
 def test_every_cell_is_within_ten_points_of_both_ends_of_the_readme_range():
     results = failover.simulated(scaled(1, 5))

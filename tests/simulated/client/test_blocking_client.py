@@ -109,7 +109,7 @@ def test_what_is_opened_during_close_ends_promptly_and_leaves_nothing(etcd_clust
         with suppress(ClientClosed, ClaimLost, LeaseNotFound):  # close() revokes the leases
             function(*args)
 
-    for number in range(30):
+    for number in range(scaled(12, 30)):
         etcd = host.call(Client, namespace=f"{number}/")
         if number % 2:
             etcd.get("key")

@@ -6,6 +6,9 @@ The subset depends only on the test's parameters, never on its name or location.
 
 With ``--one-variant``, a test runs on a single combination. A hash of its name picks the
 combination, so the choice is the same in every run and the suite as a whole uses all of them.
+
+Any test can have the ``sampled`` marker. The gate then runs just enough cases to use each value of
+each of its parameters, and the other cases count as ``slow``.
 """
 
 from collections import Counter, defaultdict
@@ -48,18 +51,29 @@ def pytest_addoption(parser):
     )
 
 
-@pytest.hookimpl(trylast=True)  # choose among the cases that -m and -k have left
+@pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(config, items):
+    for cases in cases_by_test(items, "sampled"):
+        quick = [case for case in cases if not case.get_closest_marker("slow")]
+        for case in set(quick) - cover(quick, columns_of(cases[0])):
+            case.add_marker(pytest.mark.slow)
+    yield  # -m and -k select here
     names_cases = any("[" in argument for argument in config.args)
     if names_cases or config.getoption("all_combinations"):
         return
-    tests = defaultdict(list)
-    for item in items:
-        if hasattr(item, "callspec") and item.get_closest_marker("process"):
-            tests[item.parent, item.originalname].append(item)
-    unused = {case for cases in tests.values() for case in set(cases) - choose(cases, config)}
+    tests = cases_by_test(items, "process")
+    unused = {case for cases in tests for case in set(cases) - choose(cases, config)}
     config.hook.pytest_deselected(items=[item for item in items if item in unused])
     items[:] = [item for item in items if item not in unused]
+
+
+def cases_by_test(items, marker):
+    """Return the cases of each parametrized test that has a marker."""
+    tests = defaultdict(list)
+    for item in items:
+        if hasattr(item, "callspec") and item.get_closest_marker(marker):
+            tests[item.parent, item.originalname].append(item)
+    return tests.values()
 
 
 def choose(cases, config):

@@ -8,7 +8,7 @@ LONG_TIMEOUT_SECONDS = 180
 """A test that asks for at least this timeout is expected to be long."""
 
 
-@pytest.hookimpl(wrapper=True)  # after every other plugin has selected its tests
+@pytest.hookimpl(wrapper=True, tryfirst=True)  # after every other plugin has selected its tests
 def pytest_collection_modifyitems(config, items):
     yield
     if workers := getattr(config, "workerinput", {}).get("workercount"):

@@ -45,6 +45,7 @@ def proxy(cluster):
 # A hung member
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
 @pytest.mark.parametrize("is_new", [False, True], ids=["connected", "new"])
 async def test_gets_are_retried_until_they_reach_a_working_member(
@@ -65,6 +66,7 @@ async def test_gets_are_retried_until_they_reach_a_working_member(
     assert successes >= 147
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("login", [{}, ROOT], ids=["anonymous", "password"])
 @pytest.mark.parametrize("call", ["get", "put"])
 async def test_retries_do_not_fall_into_step_with_a_round_robin(
@@ -251,6 +253,7 @@ def test_a_blocking_client_repeats_no_forwarded_write(proxy, policy, how):
         assert client.get("once").version == 1
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("how", [404, 405, 415, 502, "refused"])
 async def test_safe_calls_outlast_lost_responses(connect, proxy, policy, how):
     client = await warm(connect(proxy.endpoint, balancer=policy))

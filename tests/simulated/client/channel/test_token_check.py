@@ -74,6 +74,7 @@ async def test_streams_recover(cluster, connect, log_in, policy):
         await until(lambda: flags["flags/mode"] == "new", RECONNECT)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("proxies", [1, 3])
 async def test_a_proxy_that_keeps_its_connection_costs_one_call(cluster, log_in, policy, proxies):
     etcd = await log_in(cluster.endpoints[:proxies], balancer=policy)

@@ -42,6 +42,7 @@ def discover(connect):
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("sync_interval", [None, 3600])
 async def test_a_client_outlives_its_addresses(cluster, discover, policy, sync_interval):
     first = followers(cluster)[0]

@@ -70,6 +70,7 @@ def moves(monkeypatch):
     return moved
 
 
+@pytest.mark.sampled
 @routes
 @pytest.mark.parametrize("fault", [PAUSE, PARTITION], ids=str)
 @pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
@@ -128,6 +129,7 @@ def test_the_streams_of_a_blocking_client_leave_a_hung_follower_in_time(etcd_clu
         route.member.resume()
 
 
+@pytest.mark.sampled
 @routes
 @pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
 async def test_a_watch_leaves_a_lagging_follower_in_time(cluster, connect, via, login):

@@ -38,6 +38,7 @@ def large_revision(client):
     return client.txn().then(*(put(f"jobs/{i}", SLOW_VALUE) for i in range(KEYS))).commit()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("via", ["one", "direct", "load_balancer", "grpc_balancer"])
 @pytest.mark.parametrize("is_history", [False, True], ids=["live", "history"])
 @pytest.mark.parametrize("parts", [1, 2])
@@ -53,6 +54,7 @@ async def test_a_response_of_ten_seconds_arrives(cluster, connect, direct, via, 
     assert len(attempts) <= (3 if via == "grpc_balancer" else 1)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("balancer", ["health_aware", "round_robin", "pinned_single"])
 @pytest.mark.parametrize("via", ["direct", "grpc_balancer"])
 @pytest.mark.parametrize(("seconds", "max_attempts"), [(10, 3), (30, 3), (200, 4)])

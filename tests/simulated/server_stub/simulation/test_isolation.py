@@ -20,7 +20,7 @@ pytestmark = pytest.mark.usefixtures("default_transport")
 
 
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("count", [3, pytest.param(200, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [2, pytest.param(200, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("program", [determinism, threaded_determinism], ids=["tasks", "threads"])
 def test_seeds_give_identical_traces_in_two_processes_without_sockets(program, count):
     command, seeds = ["-m", program.__name__], range(count)

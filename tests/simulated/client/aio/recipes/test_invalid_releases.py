@@ -70,6 +70,7 @@ HISTORIES = {
 """The steps that follow a valid release in each environment, and the command that repairs them."""
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_compacted", [False, True])
 @pytest.mark.parametrize("steps", HISTORIES)
 async def test_a_new_instance_gets_what_a_running_one_kept(etcd, steps, is_compacted):
