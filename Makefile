@@ -63,7 +63,6 @@ lint: $(STAMP)  ## ruff and import-linter
 
 mypy: $(STAMP)
 	$(BIN)/mypy --num-workers 2
-	$(BIN)/mypy --num-workers 2 --platform win32 --cache-dir .mypy_cache/win32
 
 types: mypy  ## mypy and basedpyright
 	$(BIN)/basedpyright --pythonpath $(BIN)/python

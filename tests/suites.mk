@@ -17,8 +17,8 @@ AREAS = prove-client prove-releases prove-compat prove-frameworks prove-cli prov
 	prove-search prove-benchmarks prove-docs prove-packaging prove-types prove-latest \
 	prove-windows prove-macos
 
-.PHONY: test-all integration prove combinations soak $(STAGES) $(AREAS)
-$(STAGES) $(AREAS) soak: $(STAMP)
+.PHONY: test-all integration prove combinations soak windows-python $(STAGES) $(AREAS)
+$(STAGES) $(AREAS) soak windows-python: $(STAMP)
 
 test-all: test integration  ## all tests of the gate; needs etcd, Chromium and Wine
 
@@ -40,6 +40,9 @@ gate-smoke: etcds
 		tests/interop/browser/test_wheel_in_browser.py \
 		"tests/interop/mixed/test_mixed_members.py::test_users_are_the_same_everywhere[3.7]" \
 		"tests/proofs/consistency/test_histories.py::test_histories_are_strictly_serializable[kill the leader]"
+
+windows-python:
+	$(WINE) --prepare
 
 gate-windows:
 	$(WINE) -- tests/platforms/test_smoke.py
@@ -140,6 +143,7 @@ BENCHMARK_RUNS = tests/platforms/test_benchmark_and_demo.py
 TESTING_TOOLS = tests/simulated/server_stub/simulation/test_threads.py \
 	tests/integration/server_stub/local/test_isolation.py::test_clients_are_redirected_and_the_store_is_reset
 prove-windows:  ## the contract and platform tests under Wine
+	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32
 	$(PYTEST) tests/platforms
 	$(WINE) -- $(BENCHMARK_RUNS)
 	$(WINE) -- $(PYTEST_OPTIONS) tests/contract tests/platforms $(TESTING_TOOLS) \

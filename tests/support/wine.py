@@ -177,14 +177,17 @@ def _relay(pipe):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--python", default=VERSION, help="the version (default: %(default)s)")
+    parser.add_argument("--prepare", action="store_true", help="only install the Windows Python")
     parser.add_argument("pytest_arguments", nargs="*", help="arguments for pytest, after --")
     arguments = parser.parse_args()
     if missing := [tool for tool in TOOLS if not shutil.which(tool)]:
         sys.exit(f"not on the PATH: {', '.join(missing)}; see {Path(__file__).relative_to(ROOT)}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory() as scratch, Windows(arguments.python).running() as windows:
-        source = backport(wheels.copy_source(Path(scratch, "source")))
         windows.prepare()
+        if arguments.prepare:
+            return 0
+        source = backport(wheels.copy_source(Path(scratch, "source")))
         windows.install_wheel(source)
         pytest = (windows.python, "-m", "pytest", *arguments.pytest_arguments)
         return windows.run(*pytest, cwd=source, check=False)
