@@ -12,6 +12,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.paths import ROOT
+from tests.support.plugins.skips import skip_as_not_applicable
 from tests.support.promises import programs
 from tests.support.promises.programs import SECTIONS, archived, examples_changed, section_changed
 
@@ -62,6 +63,7 @@ SECTION_TESTS = {
     "tests/interop/drivers/test_torchrun_agents.py": ["torchrun"],
 }
 """The pytest arguments that run sections of the manual with their frameworks."""
+UNCHANGED = "the code has not changed since the release, so its own test covers it"
 
 
 @pytest.fixture(scope="module")
@@ -88,13 +90,11 @@ def run_pytest(arguments: str, **variables: str) -> None:
 @pytest.mark.process
 @pytest.mark.parametrize(
     "name",
-    [
-        pytest.param(name, marks=[pytest.mark.slow] if name == "demo" else [])
-        for name in SAID
-        if examples_changed([name])
-    ],
+    [pytest.param(name, marks=[pytest.mark.slow] if name == "demo" else []) for name in SAID],
 )
 def test_a_released_example_prints_the_same_output(name: str, released: Path) -> None:
+    if not examples_changed([name]):
+        skip_as_not_applicable(UNCHANGED)
     with LocalMember() as member:
         done = subprocess.run(
             [sys.executable, "-W", "error", released / "examples" / name],
@@ -111,20 +111,20 @@ def test_a_released_example_prints_the_same_output(name: str, released: Path) ->
 @pytest.mark.process
 @pytest.mark.slow
 @pytest.mark.timeout(0)  # the nested run builds programs, and its tests have their own timeouts
-@pytest.mark.parametrize(
-    "tests", sorted({TESTED[name] for name in TESTED if examples_changed([name])})
-)
+@pytest.mark.parametrize("tests", sorted(set(TESTED.values())))
 def test_a_released_example_passes_its_tests(tests: str, released: Path) -> None:
+    if not examples_changed(name for name in TESTED if TESTED[name] == tests):
+        skip_as_not_applicable(UNCHANGED)
     run_pytest(tests, EXAMPLES=str(released / "examples"))
 
 
 @pytest.mark.process
 @pytest.mark.slow
 @pytest.mark.timeout(0)  # the nested run builds programs, and its tests have their own timeouts
-@pytest.mark.parametrize(
-    "tests", [tests for tests, names in SECTION_TESTS.items() if any(map(section_changed, names))]
-)
+@pytest.mark.parametrize("tests", SECTION_TESTS)
 def test_a_released_integration_page_passes_its_tests(tests: str, released: Path) -> None:
+    if not any(map(section_changed, SECTION_TESTS[tests])):
+        skip_as_not_applicable(UNCHANGED)
     run_pytest(tests, INTEGRATION_DOCS=str(released / "docs"))
 
 
