@@ -17,7 +17,7 @@ from .exits import INVALID_INPUT, Failure
 class LineReader:
     """A reader that takes the encoding from the first bytes, and leaves line endings unchanged."""
 
-    def __init__(self, stream: io.BufferedReader[Any]) -> None:
+    def __init__(self, stream: "io.BufferedReader[Any]") -> None:
         # At a terminal, peeking would swallow a Ctrl-D
         self._start = b"" if stream.isatty() else stream.peek()
         encoding = encoding_of(self._start)

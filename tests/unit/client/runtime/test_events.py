@@ -14,7 +14,7 @@ from etcd_pinwheel.client.runtime import events
 from tests.support.cli.untrusted_text import ESCAPED, UNTRUSTED, assert_safe
 
 FAIL = """
-from etcd_pinwheel.client import events
+from etcd_pinwheel.client.runtime import events
 events.Changes().link("http://a:1", "connecting", "failing", "refused")
 """
 
