@@ -25,12 +25,18 @@ def workload(request):
     return WORKLOADS[request.param]
 
 
+def calls_a_recipe(function):
+    module = inspect.getmodule(function)
+    used = (getattr(module, name, None) for name in function.__code__.co_names)
+    return any(".recipes." in getattr(each, "__module__", "") for each in used)
+
+
 def recipes():
-    """Return the methods that a namespace adds, and those of a client that load a recipe."""
+    """Return the methods that a namespace adds, and those of a client that call a recipe."""
     of_client = {
         name
         for name, method in vars(AsyncClient).items()
-        if inspect.isfunction(method) and "lazy" in inspect.unwrap(method).__code__.co_names
+        if inspect.isfunction(method) and calls_a_recipe(inspect.unwrap(method))
     }
     names = {*vars(AsyncNamespace), *of_client} - {"namespace"}
     return {name for name in names if not name.startswith("_")}
