@@ -28,7 +28,7 @@ def workload(request):
 def calls_a_recipe(function):
     module = inspect.getmodule(function)
     used = (getattr(module, name, None) for name in function.__code__.co_names)
-    return any(".recipes." in getattr(each, "__module__", "") for each in used)
+    return any(".recipes." in each.__module__ for each in used if inspect.isfunction(each))
 
 
 def recipes():
