@@ -27,6 +27,7 @@ def run(policy, fault, fleet=SMALL):
 outcome = cache(run)
 
 
+@pytest.mark.slow
 def test_requests_beyond_the_capacity_fail():
     overloaded = run("round_robin", "restart", replace(SMALL, slowness=7000, seconds_after=10))
     assert overloaded.failed > 0.3 * overloaded.calls
@@ -57,6 +58,7 @@ def test_the_default_costs_are_the_measured_ones():
         assert getattr(Capacity, name) == pytest.approx(milliseconds / 1000, rel=0.05), name
 
 
+@pytest.mark.slow
 def test_a_run_depends_only_on_its_seed():
     assert run("health_aware", "restart") == outcome("health_aware", "restart")
     other = run("health_aware", "restart", replace(SMALL, seed=8))
@@ -75,11 +77,13 @@ def test_only_pinned_policies_do_not_return_to_a_restarted_member(policy):
     assert any(found.picks[0][int(found.repaired_at) :]) != policy.startswith("pinned")
 
 
+@pytest.mark.slow
 def test_health_aware_fails_fewer_requests_than_round_robin_in_a_partition():
     own, other = (outcome(each, "partition from peers") for each in ("health_aware", "round_robin"))
     assert own.failed < 0.4 * other.failed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", BUILT_IN)
 def test_only_health_aware_sends_probes_and_quorum_checks(policy):
     found = outcome(policy, "partition from peers")

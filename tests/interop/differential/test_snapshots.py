@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcd_pinwheel.protos import rpcs
+from tests.support.effort import first_in_gate
 from tests.support.lockstep.pair import EVERYTHING
 from tests.support.lockstep.snapshots import BUNDLED, CURRENT_ETCD, Make, Server, Start, run, save
 from tests.support.lockstep.snapshots import start as start
@@ -90,7 +91,7 @@ def test_a_snapshot_restores_on_the_other_server(
     assert new.contents() == old.contents()
 
 
-@pytest.mark.parametrize("minor", ["3.7", "3.6", "3.5"])
+@pytest.mark.parametrize("minor", first_in_gate("3.5", "3.6", "3.7"))
 def test_every_release_serves_a_bundled_snapshot(start: Start, tmp_path: Path, minor: str) -> None:
     """Our cluster's version does not keep an older etcd from starting."""
     chosen = release(minor)

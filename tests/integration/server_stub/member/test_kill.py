@@ -28,7 +28,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.process
 
 WRITERS = 6
-KILLS = scaled(5, 30)
+KILLS = scaled(3, 30)
 
 
 @dataclass

@@ -9,6 +9,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.storage.backend import BackendDamaged, LmdbBackend
+from tests.support.effort import first_in_gate
 from tests.support.server_stub.lmdb_file import PAGE
 
 
@@ -61,7 +62,7 @@ def use_harmed(lmdb_file: Path, seeds: range) -> None:
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("seeds", [range(30), range(30, 300)])
+@pytest.mark.parametrize("seeds", first_in_gate(range(30), range(30, 300)))
 def test_damage_never_kills_the_process(lmdb_file: Path, seeds: range) -> None:
     """A separate process forks, because the tests' must not (see ``conftest.no_forks``)."""
     forking = get_context("spawn").Process(target=use_harmed, args=(lmdb_file, seeds))
