@@ -88,6 +88,8 @@ class Spelling:
         if isinstance(value, typing.TypeAliasType):
             return self.type(value.__value__)
         origin, arguments = typing.get_origin(value), typing.get_args(value)
+        if isinstance(origin, typing.TypeAliasType):
+            return self.type(origin.__value__[arguments])
         if value is None or value is types.NoneType:
             return "None"
         if value is types.TracebackType:

@@ -28,7 +28,7 @@ from functools import cache, cached_property
 from importlib import import_module
 from pkgutil import resolve_name
 from types import ModuleType
-from typing import Any, TypeAlias, get_args, get_origin, get_overloads
+from typing import Any, TypeAlias, TypeAliasType, get_args, get_origin, get_overloads
 
 from tests.support.paths import PROMISES
 
@@ -158,7 +158,8 @@ class Reader:
                 return f"= {written}"
             if not inspect.isfunction(value) or written.rpartition(".")[2] == name:
                 return written  # it is described there
-        if get_origin(value) or (inspect.isclass(value) and not is_ours(value)):
+        is_alias = get_origin(value) or isinstance(value, TypeAliasType)
+        if is_alias or (inspect.isclass(value) and not is_ours(value)):
             return f"= {self._spelling.type(value)}"
         if inspect.isclass(value) and is_ours(value):
             return self._class(value)
