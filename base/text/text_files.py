@@ -7,9 +7,11 @@ import errno
 import io
 import json
 import os
+from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE, BOM_UTF32_BE, BOM_UTF32_LE
 from contextlib import suppress
 from typing import Final
 
+_BYTE_ORDER_MARKS: Final = (BOM_UTF8, BOM_UTF16_LE, BOM_UTF16_BE, BOM_UTF32_LE, BOM_UTF32_BE)
 _PASTE_ARTIFACTS: Final = (
     (("```",), "remove the lines with ```"),
     (("\N{NO-BREAK SPACE}",), "the file has non-breaking spaces; replace them with spaces"),
@@ -39,22 +41,25 @@ def decode_text(data: bytes, encoding: str | None = None, *, errors: str = "stri
 
     Args:
         data: The contents of the file.
-        encoding: The encoding. By default, the first bytes select UTF-8, UTF-16 or UTF-32.
+        encoding: The encoding of a file without a mark. By default, the first bytes select UTF-8,
+            UTF-16 or UTF-32.
         errors: The error handler, as in ``bytes.decode``.
 
     Raises:
         UndecodableText: The data is invalid in its encoding.
         LookupError: The encoding is unknown.
     """
+    if encoding is None or data.startswith(_BYTE_ORDER_MARKS):
+        encoding = encoding_of(data).upper()
     with suppress(UnicodeError):  # it holds the data, which may be a password
-        text = data.decode(encoding or encoding_of(data), errors)
-        return text.removeprefix("\N{BYTE ORDER MARK}")
-    raise UndecodableText(f"the file is not {encoding or 'UTF-8'}")
+        return data.decode(encoding, errors).removeprefix("\N{BYTE ORDER MARK}")
+    raise UndecodableText(f"the file is not {encoding}")
 
 
 def encoding_of(start: bytes) -> str:
     """Return the codec for text that starts with these bytes: UTF-8, UTF-16 or UTF-32."""
-    return json.detect_encoding(start)
+    # Python imports utf-8-sig on first use, which a login that reads a password file must not do
+    return json.detect_encoding(start).removesuffix("-sig")
 
 
 def paste_hint(text: str) -> str:

@@ -16,8 +16,7 @@ _NAMES: Final = (
     "base64",  # for JWTs
     "json",
     "encodings.idna",  # for host names
-    "encodings.utf_8_sig",  # for password files from Windows
-    "encodings.utf_16_le",
+    "encodings.utf_16_le",  # for password files from Windows
 )
 _saved: Final[dict[str, Any]] = {}
 

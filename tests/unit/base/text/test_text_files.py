@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.base.text.text_files import UndecodableText, decode_text
+from etcd_pinwheel.base.text.text_files import UndecodableText, decode_text, encoding_of
 
 UNICODE = ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"]
 TEXT = st.text(st.characters(codec="utf-8", exclude_characters="\0\ufeff"))
@@ -32,11 +32,21 @@ def test_a_byte_order_mark_is_removed_if_the_encoding_is_named(encoding):
     assert decode_text("\ufeffa = 1".encode(encoding), encoding) == "a = 1"
 
 
+@pytest.mark.parametrize("encoding", UNICODE)
+def test_a_byte_order_mark_overrides_the_named_encoding(encoding):
+    """Otherwise, a file that an editor saved again would be misread without an error."""
+    assert decode_text("\ufeffcity=Zürich".encode(encoding), "latin-1") == "city=Zürich"
+
+
+def test_a_marked_utf_8_file_needs_no_codec_that_python_imports():
+    assert encoding_of("\ufeffs3cret".encode()) == "utf-8"
+
+
 @pytest.mark.parametrize(
     ("data", "encoding", "message"),
     [
         ("s3crét".encode("cp1252"), None, "the file is not UTF-8"),
-        ("s3cret".encode("utf-16")[:-1], None, "the file is not UTF-8"),
+        ("s3cret".encode("utf-16")[:-1], None, "the file is not UTF-16"),
         (b"s3cr\x81t", "cp1252", "the file is not cp1252"),
     ],
 )
