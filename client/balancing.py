@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random
 from typing import Any, Final, Protocol, cast
-lazy from importlib.metadata import entry_points
+lazy import importlib.metadata
 lazy from pkgutil import resolve_name
 
 from tenacity.wait import wait_base
@@ -213,7 +213,9 @@ def policy_of(name: str | BalancingPolicy) -> BalancingPolicy:
         return name
     if found := BUILT_IN.get(name):
         return found
-    plugged = {point.name: point for point in entry_points(group=ENTRY_POINT_GROUP)}
+    plugged = {
+        point.name: point for point in importlib.metadata.entry_points(group=ENTRY_POINT_GROUP)
+    }
     if name in plugged:
         loaded = plugged[name].load()
     elif ":" in str(name):
