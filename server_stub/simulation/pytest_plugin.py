@@ -222,6 +222,7 @@ class SimulatedTest:
         scenario = async_test if inspect.iscoroutinefunction(self._function) else plain_test
         flags, options = _marked(item)
         options.pop("seeds", None)
+        options["blocking"] = scenario is plain_test
         if "etcd_member" in item.fixturenames:
             options["size"] = 1
         seed: Any = item.callspec.params["etcd_seed"]

@@ -3,11 +3,16 @@
 import inspect
 from collections.abc import Callable
 from contextvars import copy_context
-from typing import Any
+from typing import Any, Final
 
 from ...base import environment
 from .blocking import ThreadFuture
 from .cluster import SimulatedCluster
+
+_THREAD_NOTE: Final = (
+    "The scenario is not async, so it ran on a simulated thread.\n"
+    "If it only builds an awaitable, pass blocking=False to simulate()."
+)
 
 
 class Scenario:
@@ -27,10 +32,21 @@ class Scenario:
         if blocking and is_async:
             raise TypeError(f"blocking=True requires a plain function; got {function!r}")
         self._function = function
-        self._runs_on_thread = not is_async if blocking is None else blocking
+        self._is_on_thread_by_default = blocking is None and not is_async
+        self._runs_on_thread = blocking or self._is_on_thread_by_default
 
     async def run(self, cluster: SimulatedCluster) -> Any:
         """Run on the current host, and return the result. An awaitable result is awaited."""
+        __tracebackhide__ = True
+        try:
+            return await self._run(cluster)
+        except (TypeError, RuntimeError) as error:
+            # As from awaiting the result of a blocking method, or creating a task without a loop
+            if self._is_on_thread_by_default and type(error) in (TypeError, RuntimeError):
+                error.add_note(_THREAD_NOTE)
+            raise
+
+    async def _run(self, cluster: SimulatedCluster) -> Any:
         __tracebackhide__ = True
         if self._runs_on_thread:
             result = await self.call_on_thread(cluster)

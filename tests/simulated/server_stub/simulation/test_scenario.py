@@ -82,13 +82,18 @@ def test_a_function_that_passes_on_a_method_of_the_cluster_needs_the_argument():
     def scenario(cluster):
         return survives(cluster[0].stop())
 
-    with pytest.raises(TypeError, match="await"):
+    with pytest.raises(TypeError, match="pass blocking=False"):
         run(scenario)
     assert run(scenario, blocking=False) == "ok"
 
 
-def test_with_the_argument_a_plain_function_can_create_tasks():
-    assert run(lambda cluster: asyncio.gather(read(cluster)), blocking=False) == ["ok"]
+def test_a_function_that_uses_the_event_loop_needs_the_argument():
+    def scenario(cluster):
+        return asyncio.get_running_loop().create_task(read(cluster))
+
+    with pytest.raises(RuntimeError, match="pass blocking=False"):
+        run(scenario)
+    assert run(scenario, blocking=False) == "ok"
 
 
 @pytest.mark.parametrize(
