@@ -10,7 +10,7 @@
 A state machine without I/O schedules the renewals (streams/keep_alive.py), and a pump connects it
 to the network (streams/pump.py). All leases of a client share one machine and one pump.
 
-Applications get an :class:`AsyncLease`. Its state is in an :class:`AsyncLeaseKeeper`, which also
+Applications get the :class:`AsyncLease`. Its state is in the :class:`AsyncLeaseKeeper`, which also
 has the methods that only the client and its recipes need.
 """
 

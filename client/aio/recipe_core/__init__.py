@@ -1,6 +1,6 @@
 """Everything that a recipe may use of the client.
 
-A recipe gets an :class:`AsyncRecipeCore`, which hides the client's core. The functions here, in
+A recipe gets the :class:`AsyncRecipeCore`, which hides the client's core. The functions here, in
 leases.py and in watches.py create a key-value API, leases and watches on it. They get the core from
 :func:`.whole_core`, which ``.importlinter`` does not let a recipe import.
 

@@ -1,7 +1,7 @@
 # Generated from client/aio/recipe_core/__init__.py by client/regenerate.py: edit that file.
 """Everything that a recipe may use of the client.
 
-A recipe gets an :class:`RecipeCore`, which hides the client's core. The functions here, in
+A recipe gets the :class:`RecipeCore`, which hides the client's core. The functions here, in
 leases.py and in watches.py create a key-value API, leases and watches on it. They get the core from
 :func:`.whole_core`, which ``.importlinter`` does not let a recipe import.
 
