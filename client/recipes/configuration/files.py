@@ -227,6 +227,10 @@ def _decode(data: bytes, options: FileOptions) -> str:
         raise OptionNeeded("encoding", str(error), advice) from None
     except LookupError:
         raise InvalidArgument(f"unknown encoding {options.encoding!r}") from None
+    if "\0" in text:  # which the parsers of .env and .properties would accept
+        example = options.spell("encoding", "utf-16-le")
+        advice = f"save it as UTF-8, or name its encoding, as in {example}"
+        raise OptionNeeded("encoding", "the file has null characters", advice)
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 

@@ -36,7 +36,7 @@ MALFORMED = {
     "duplicate": ('{"a": {"b": 1, "b": 2}}', "duplicate key 'b'"),
     "position": ('{"北京": 1 "b": 2}', "line 2 column 10"),
     "json5": ("{a: 1}", "line 2 column 2"),
-    "nul": ("{}\0{}", "line 2 column 3"),
+    "nul": ("{}\0{}", "has null characters"),
     "unclosed": ("{}" + "/* " * 1_000_000, "line 2"),
     "empty": ("// {}", "empty"),
     "deep": ('{"a":' * 101 + "1" + "}" * 101, "limit of 100 levels"),
