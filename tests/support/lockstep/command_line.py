@@ -38,7 +38,7 @@ _EXCUSED = (
 def run_here(*words: str, stdin: str = "", name: str = ETCDCTL) -> subprocess.CompletedProcess[str]:
     """Run a command line in this process."""
     streams = sys.stdin, sys.stdout, sys.stderr
-    sys.stdin = io.TextIOWrapper(io.BytesIO(stdin.encode()))
+    sys.stdin = io.TextIOWrapper(io.BufferedReader(io.BytesIO(stdin.encode())))
     sys.stdout, sys.stderr = io.TextIOWrapper(io.BytesIO()), io.TextIOWrapper(io.BytesIO())
     try:
         code = run(words, name)

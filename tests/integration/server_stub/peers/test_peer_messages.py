@@ -185,7 +185,9 @@ async def test_a_silent_member_is_lost_and_an_idle_one_is_not(new_member, proxy)
     await a.connected(B)
 
 
-@pytest.mark.parametrize(("server", "ticks"), [("etcd-pinwheel", 7), ("", 11)])
+@pytest.mark.parametrize(
+    ("server", "ticks"), [("etcd-pinwheel\r\nX-Pinwheel-Rules: etcd", 7), ("", 11)]
+)
 async def test_an_etcd_may_be_silent_for_five_seconds(new_member, server, ticks):
     a = await new_member(A)
     a.peers._ticking.cancel()

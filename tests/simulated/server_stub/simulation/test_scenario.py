@@ -2,8 +2,7 @@
 
 import asyncio
 import threading
-from contextvars import ContextVar
-from functools import partial, wraps
+from functools import partial
 from unittest.mock import AsyncMock
 
 import pytest
@@ -13,7 +12,6 @@ from etcd_pinwheel.testing import simulate
 
 pytestmark = pytest.mark.usefixtures("default_transport")
 run = partial(simulate, seed=0, size=1)
-user = ContextVar("user")
 
 
 async def read(cluster, default="ok"):
@@ -60,22 +58,6 @@ def test_only_an_async_function_runs_on_the_event_loop():
 
     assert run(plain) is not threading.current_thread()
     assert run(coroutine) is threading.current_thread()
-
-
-def test_a_coroutine_sees_the_variables_that_its_decorator_sets():
-    def as_alice(function):
-        @wraps(function)
-        def wrapper(cluster):
-            user.set("alice")
-            return function(cluster)
-
-        return wrapper
-
-    @as_alice
-    async def scenario(cluster):
-        return user.get()
-
-    assert run(scenario) == "alice"
 
 
 def test_a_function_that_passes_on_a_method_of_the_cluster_needs_the_argument():

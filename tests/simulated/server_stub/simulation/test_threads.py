@@ -222,21 +222,23 @@ def start_a_task(cluster):
     ],
 )
 def test_a_function_that_returns_an_awaitable_gives_the_same_run(scenario):
-    assert run(scenario) == run(digest_after_a_put)
+    assert run(scenario, blocking=False) == run(digest_after_a_put)
 
 
-def test_a_method_does_not_block_inside_a_returned_awaitable():
+def test_a_method_blocks_only_on_a_thread():
     def with_timeout(cluster):
         return asyncio.wait_for(cluster.wait_for_leader(), 5)
+
+    def as_a_task(cluster):
+        return cluster.app.create_task(cluster.wait_for_leader())
 
     def blocking(cluster):
         assert cluster.wait_for_leader().name == "m1"
         cluster.app.create_task(asyncio.sleep(1))
 
     run(blocking)
-    assert run(with_timeout).name == "m1"
-    assert run(lambda cluster: cluster.app.create_task(cluster.wait_for_leader())).name == "m1"
-    assert run(lambda cluster: asyncio.wait_for(cluster.wait_for_leader(), 5)).name == "m1"
+    assert run(with_timeout, blocking=False).name == "m1"
+    assert run(as_a_task, blocking=False).name == "m1"
     assert run(lambda cluster: cluster.wait_for_leader().name) == "m1"
 
 
