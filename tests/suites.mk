@@ -55,7 +55,7 @@ $(filter-out $(SHALLOW_AREAS),$(AREAS)): export THOROUGH = 1
 prove-client: etcds  ## the client with every server, API and transport
 	$(PYTEST) --variant=etcd,grpcio tests/contract
 	$(call two_passes,$(PYTEST) tests/integration/client)
-	$(PYTEST) tests/promises/test_rolling_upgrade.py
+	$(PYTEST) tests/promises/test_rolling_upgrade.py tests/promises/test_footprint.py
 
 # Each release gets another client API. The server follows etcd 3.7, so of the differential tests,
 # only the command-line comparisons depend on the release.

@@ -18,8 +18,6 @@ from tests.support.secured.simulated import ALICE, enable_auth
 from . import applications
 from .observers import OBSERVERS
 
-VARIANTS = [f"{api} {name}" for api in ("Client", "AsyncClient") for name in ("http2", "grpcio")]
-
 
 @contextmanager
 def counting_requests():
@@ -71,22 +69,25 @@ def in_virtual_time(name):
         return simulate(scenario, seed=1)
 
 
-def in_real_processes(name):
-    """Return the footprint of each variant on one member."""
-    footprints = {}
+@contextmanager
+def live_member():
+    """Yield a function that returns the footprint of an application's variant on one member."""
+
+    def measure(name, variant):
+        if name not in settings:
+            settings[name] = asyncio.run(prepare(cluster, name))
+        api, transport = variant.split()
+        arguments = name, api, json.dumps(settings[name] | {"transport": transport})
+        command, before = [sys.executable, "-m", f"{__package__}.live", *arguments], requests()
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        with subprocess.Popen(command, cwd=ROOT, **pipes) as child:
+            try:
+                found = json.loads(child.stdout.readline())
+                found["server"] = requests() - before
+                return found | json.loads(child.communicate()[0])
+            finally:
+                child.kill()
+
+    settings = {}
     with counting_requests() as requests, LocalCluster("--bcrypt-cost=4", size=1) as cluster:
-        settings = asyncio.run(prepare(cluster, name))
-        for variant in VARIANTS:
-            api, transport = variant.split()
-            arguments = name, api, json.dumps(settings | {"transport": transport})
-            command, before = [sys.executable, "-m", f"{__package__}.live", *arguments], requests()
-            pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-            with subprocess.Popen(command, cwd=ROOT, **pipes) as child:
-                try:
-                    found = json.loads(child.stdout.readline())
-                    found["server"] = requests() - before
-                    found |= json.loads(child.communicate()[0])
-                finally:
-                    child.kill()
-            footprints[variant] = found
-    return footprints
+        yield measure
