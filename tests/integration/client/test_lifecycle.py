@@ -83,10 +83,10 @@ async def test_async_close_is_idempotent_and_later_calls_raise(server: LocalMemb
         await client.get("k")
 
 
-def test_close_ends_calls_in_flight(own_server: LocalMember, paused: Any) -> None:
-    client = Client([own_server.endpoint, "127.0.0.1:1"])
+def test_close_ends_calls_in_flight(server: LocalMember, paused: Any) -> None:
+    client = Client([server.endpoint, "127.0.0.1:1"])
     client.put("k", "v")
-    with paused(own_server), ThreadPoolExecutor(4) as pool:
+    with paused(server), ThreadPoolExecutor(4) as pool:
         calls = [pool.submit(client.get, "k", timeout=60) for _ in range(4)]
         time.sleep(0.2)  # lets most of them be sent; those that are not are closed as well
         started = time.monotonic()
@@ -97,10 +97,10 @@ def test_close_ends_calls_in_flight(own_server: LocalMember, paused: Any) -> Non
         assert time.monotonic() - started < 10
 
 
-async def test_async_close_ends_calls_in_flight(own_server: LocalMember, paused: Any) -> None:
-    client = AsyncClient([own_server.endpoint, "127.0.0.1:1"])
+async def test_async_close_ends_calls_in_flight(server: LocalMember, paused: Any) -> None:
+    client = AsyncClient([server.endpoint, "127.0.0.1:1"])
     await client.put("k", "v")
-    with paused(own_server):
+    with paused(server):
         calls = [asyncio.create_task(client.get("k", timeout=60)) for _ in range(4)]
         await asyncio.sleep(0.2)
         await client.close()
@@ -108,10 +108,10 @@ async def test_async_close_ends_calls_in_flight(own_server: LocalMember, paused:
             assert isinstance(outcome, ClientClosed)
 
 
-async def test_canceling_a_call_cancels_its_request(own_server: LocalMember, paused: Any) -> None:
-    async with AsyncClient([own_server.endpoint]) as client:
+async def test_canceling_a_call_cancels_its_request(server: LocalMember, paused: Any) -> None:
+    async with AsyncClient([server.endpoint]) as client:
         await client.put("k", "v")
-        with paused(own_server), pytest.raises(TimeoutError):
+        with paused(server), pytest.raises(TimeoutError):
             async with asyncio.timeout(0.2):
                 await client.get("k", timeout=60)
         (view,) = client.endpoints.values()
@@ -208,9 +208,9 @@ def test_ctrl_c_interrupts_a_call_that_waits_for_a_connection() -> None:
     assert interrupt("127.0.0.1:1", "waiting", lambda: None) == "interrupted\n"
 
 
-def test_ctrl_c_interrupts_a_call_that_waits_for_a_response(own_server: LocalMember) -> None:
-    said = interrupt(own_server.endpoint, "sent", own_server.pause)
-    own_server.resume()
+def test_ctrl_c_interrupts_a_call_that_waits_for_a_response(server: LocalMember) -> None:
+    said = interrupt(server.endpoint, "sent", server.pause)
+    server.resume()
     assert said == "interrupted\n"
 
 

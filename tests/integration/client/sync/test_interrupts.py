@@ -116,13 +116,13 @@ EXITS = """
 
 @pytest.mark.process
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
-def test_an_interrupted_program_exits_immediately(own_server: LocalMember, name: str) -> None:
+def test_an_interrupted_program_exits_immediately(server: LocalMember, name: str) -> None:
     """An interrupt must not leave grpc's lock held, which would make closing hang."""
     seed = random.randrange(2**32)
     print("seed", seed)
     pauses = random.Random(seed)
     for _ in range(3):
-        program = [sys.executable, "-c", textwrap.dedent(EXITS), own_server.endpoint, name]
+        program = [sys.executable, "-c", textwrap.dedent(EXITS), server.endpoint, name]
         with subprocess.Popen(program, stdout=subprocess.PIPE, text=True) as calling:
             try:
                 assert calling.stdout is not None
@@ -276,16 +276,16 @@ def test_a_handler_does_not_wait_for_the_login_that_it_suspends(server, on_alarm
 @pytest.mark.process
 @pytest.mark.parametrize("name", ["http2", "grpcio"])
 @pytest.mark.parametrize("operation", ["get", "put"])
-def test_a_handler_may_close_the_client_during_a_call(own_server, on_alarm, name, operation):
-    with Client(own_server.endpoint, transport=name, timeout=WAIT_SECONDS) as etcd:
+def test_a_handler_may_close_the_client_during_a_call(server, on_alarm, name, operation):
+    with Client(server.endpoint, transport=name, timeout=WAIT_SECONDS) as etcd:
         etcd.put("key")
         on_alarm(etcd.close)
         timer = threading.Timer(0.2, os.kill, (os.getpid(), signal.SIGALRM))
-        own_server.pause()
+        server.pause()
         timer.start()
         try:
             with pytest.raises(ClientClosed):
                 getattr(etcd, operation)("key")
         finally:
             timer.join()
-            own_server.resume()
+            server.resume()

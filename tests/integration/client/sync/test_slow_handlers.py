@@ -25,9 +25,9 @@ def alarm_main_thread():
 
 
 @pytest.fixture(params=["http2", "grpcio"])
-def open_client(own_server, request):
+def open_client(server, request):
     return lambda **settings: Client(
-        own_server.endpoint, transport=request.param, timeout=WAIT_SECONDS, **settings
+        server.endpoint, transport=request.param, timeout=WAIT_SECONDS, **settings
     )
 
 
@@ -54,11 +54,11 @@ class Traced(Interceptor):
 
 
 @pytest.mark.parametrize("wait", ["connection", "login", "sleep", "response", "several responses"])
-def test_a_write_completes_once_during_a_handler(open_client, own_server, on_alarm, wait):
+def test_a_write_completes_once_during_a_handler(open_client, server, on_alarm, wait):
     hook, seen = Traced(0.05 if wait == "sleep" else 0), []
 
     def handler():
-        own_server.resume()
+        server.resume()
         seen.append(hook.ended.wait(WAIT_SECONDS))
 
     on_alarm(handler)
@@ -66,7 +66,7 @@ def test_a_write_completes_once_during_a_handler(open_client, own_server, on_ala
     with open_client(interceptors=[hook], namespace="app/", **login) as etcd:
         if wait not in ("connection", "login"):
             etcd.delete("k")
-        own_server.pause()
+        server.pause()
         etcd.put("k", "v", retry="exactly_once" if wait == "several responses" else "safe")
         assert (seen, span.get(), last_rpc.get()) == ([True], None, "Put")
         assert etcd.get("k").version == 1
@@ -97,15 +97,15 @@ def test_a_handlers_call_does_not_take_the_context_of_a_late_worker(
         assert is_in_call.is_set()
 
 
-def test_a_raising_handler_ends_a_call_that_has_moved(open_client, own_server, on_alarm):
+def test_a_raising_handler_ends_a_call_that_has_moved(open_client, server, on_alarm):
     on_alarm(reach_limit)
     hook = Traced()
     with open_client(interceptors=[hook]) as etcd:
         etcd.delete("k")
-        own_server.pause()
+        server.pause()
         with pytest.raises(TimeLimit):
             etcd.get("k")
-        own_server.resume()
+        server.resume()
         assert hook.ended.is_set()
         assert etcd.get("k") is None
 
@@ -154,16 +154,16 @@ def test_hooks_run_in_the_callers_context_despite_a_handler(open_client, on_alar
 
 
 @pytest.mark.parametrize("operation", OPERATIONS)
-def test_a_handler_can_reset_the_applications_token(open_client, own_server, on_alarm, operation):
+def test_a_handler_can_reset_the_applications_token(open_client, server, on_alarm, operation):
     token = span.set("job")
 
     def handler():
         span.reset(token)
-        own_server.resume()
+        server.resume()
 
     on_alarm(handler)
     with open_client() as etcd:
-        own_server.pause()
+        server.pause()
         threading.Timer(0.05, alarm_main_thread).start()
         OPERATIONS[operation](etcd)
         assert span.get() is None
@@ -267,7 +267,7 @@ def test_a_handler_gets_a_lock_after_the_main_thread_has_timed_out(open_client, 
     assert acquired == [True]
 
 
-def test_the_main_thread_never_blocks_inside_grpcio(own_server, monkeypatch):
+def test_the_main_thread_never_blocks_inside_grpcio(server, monkeypatch):
     threads, handle = set(), grpc._channel._handle_event
 
     def record(*arguments):
@@ -275,7 +275,7 @@ def test_the_main_thread_never_blocks_inside_grpcio(own_server, monkeypatch):
         return handle(*arguments)
 
     monkeypatch.setattr(grpc._channel, "_handle_event", record)
-    with Client(own_server.endpoint, transport="grpcio") as etcd:
+    with Client(server.endpoint, transport="grpcio") as etcd:
         etcd.put("k", "v")
         etcd.get("k")
     assert threads
