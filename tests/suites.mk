@@ -26,14 +26,17 @@ integration: $(STAGES)  ## only the part that test-all adds
 
 GATE_TESTS = tests/simulated tests/integration tests/interop/differential tests/promises \
 	tests/project
+# Naming these files saves collecting all tests a second time
+TIMING_FILES = $(shell grep -rl --include='test_*.py' mark.timing $(GATE_TESTS))
 # Collecting first compiles the tests and their imports once, instead of in all workers at once
 gate-integration: etcds
 	$(BIN)/python -m pytest --collect-only $(GATE_TESTS) | tail -n 1
-	$(call two_passes,$(PYTEST) --one-variant $(GATE_TESTS),not slow)
+	$(PYTEST) --one-variant $(GATE_TESTS) --numprocesses $(WORKERS) -m "not timing and not slow"
+	$(PYTEST) --one-variant $(TIMING_FILES) -m "timing and not slow"
 
 gate-oldest: $(OLDEST)/.installed
 	PYTHONPATH=$(abspath $(OLDEST)) ETCD_PINWHEEL_TRANSPORT=grpcio COMPARE_WITH=3.4 $(PYTEST) \
-		--variant=etcd,grpcio tests/contract tests/unit/protos --numprocesses $(WORKERS) -m "not timing"
+		--variant=etcd,grpcio tests/contract tests/unit/protos --numprocesses 4 -m "not timing"
 
 gate-smoke: etcds
 	$(PYTEST) tests/platforms/test_smoke.py \
@@ -104,7 +107,7 @@ prove-properties:  ## the randomized unit tests with all their examples
 	$(PYTEST) tests/unit -m "hypothesis or scaled"
 
 prove-search:  ## the simulated client: more seeds, and the bug search
-	$(PYTEST) tests/simulated tests/proofs/search
+	$(PYTEST) tests/simulated tests/proofs/search tests/project/support
 
 prove-benchmarks: etcds  ## a short run of each benchmark
 	$(call two_passes,$(PYTEST) tests/integration/benchmarks tests/proofs/benchmarks)

@@ -37,6 +37,7 @@ def test_every_runnable_benchmark_is_listed_under_a_unique_name():
     assert len(MODULES) == sum(map(len, SECTIONS.values()))
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("name", ["failover", "reads", "request-paths", "watch_resumption"])
 def test_a_benchmark_gets_its_options_and_sets_the_exit_status(name):
     ran = python("-m", "benchmarks", name, "--no-such-option")

@@ -264,6 +264,7 @@ def test_the_chart_has_the_share_of_failed_and_slow_requests_over_time():
     assert shares(calls) == ([0, 50, 0, 0], [0, 50, 0, 0])
 
 
+@pytest.mark.slow
 def test_claims_come_with_an_estimate_and_details(bench):
     code, output = bench("--claims", "--fault=hang", "--fault=hang-idle", "--output=out")
     assert code == 0
@@ -313,6 +314,7 @@ def test_a_run_that_stays_invalid_has_no_numbers_in_the_report_the_chart_or_json
     assert ("not measured" in chart, "% failed" in chart) == (True, False)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("valid", [0, 1])
 def test_an_overloaded_benchmark_stops_after_its_first_fault_and_suggests_a_rate(
     bench, fake_runs, valid
@@ -492,6 +494,7 @@ def test_the_module_finds_the_etcd_of_the_checkout():
     assert names(numbers.clients) == [*POLICIES, "exactly_once"]
 
 
+@pytest.mark.slow
 def test_the_module_fails_if_its_time_limit_leaves_out_a_run(fake_runs, capsys):
     assert in_checkout.main(["--at-most", "1", "--output", "out"]) == 1
     assert "time limit reached" in unwrapped(capsys.readouterr().out)

@@ -85,6 +85,7 @@ def test_only_metrics_used_by_the_rules_are_kept() -> None:
     assert not any("active_peers" in series for series in kept)
 
 
+@pytest.mark.slow
 def test_the_chart_is_drawn(tmp_path: Path) -> None:
     records = dict.fromkeys(INCIDENTS, recording())
     drawn = draw(tmp_path / "drawn.svg", "etcd", records, "today").read_text()

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from benchmarks.operations.request_paths.__main__ import calls_table, replacement_table
 from benchmarks.operations.request_paths.capture import CLIENT, Message
 from benchmarks.operations.request_paths.diagram import draw
@@ -46,6 +48,7 @@ def test_a_follower_forwards_a_put() -> None:
     assert times(AT_FOLLOWER, "a", "b", MEMBERS, put[:-1]) is None
 
 
+@pytest.mark.slow
 def test_results_are_tabulated_and_plotted(tmp_path: Path) -> None:
     typical = [
         Typical(path, tuple(map(float, range(1, len(path.steps) + 1))), 10.0) for path in PATHS

@@ -39,6 +39,7 @@ def has_networks():
     return subprocess.run([*IN_A_NETWORK, "true"], check=False, capture_output=True).returncode == 0
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.process
 @pytest.mark.real_etcd
 @since("3.7")

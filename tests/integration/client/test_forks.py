@@ -183,6 +183,7 @@ FORKED_IN_C = """
 """
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("first", ["call", "lock", "entered", "loss", "release", "close"])
 def test_a_child_detects_a_fork_that_bypassed_python(server: LocalMember, first: str) -> None:
     """As uWSGI forks: whatever the child does first with the client."""

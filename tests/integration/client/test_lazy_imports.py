@@ -93,6 +93,7 @@ def test_another_policy_does_not_import_health_aware():
     assert "balancers.health_aware" not in imported_by({"balancer": "round_robin"})
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("module", [each for each in FEATURES if "config_sources" not in each])
 def test_a_forked_child_fails_over_without_imports_or_file_descriptors(module, api, tmp_path):
     with LocalCluster(QUICK, "--auth-token", signing_keys(tmp_path)) as cluster:

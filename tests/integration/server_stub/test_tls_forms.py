@@ -69,6 +69,7 @@ def test_a_client_is_revoked_while_the_server_runs(tmp_path: Path, authority: Si
         put(other)
 
 
+@pytest.mark.slow
 def test_members_generate_their_peer_certificates() -> None:
     with (
         LocalCluster("--peer-auto-tls", processes=True, peer_scheme="https") as cluster,
@@ -77,6 +78,7 @@ def test_members_generate_their_peer_certificates() -> None:
         etcd.put("k", "v")
 
 
+@pytest.mark.slow
 def test_members_dial_with_a_separate_client_certificate(tmp_path: Path, authority: Signed) -> None:
     """The one for listening is revoked, and its common name is not allowed."""
     listening, calling = (sign(tmp_path, name, authority) for name in ("listening", "calling"))

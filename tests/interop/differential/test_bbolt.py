@@ -44,6 +44,7 @@ def bolt(bolt_program: Path) -> Bolt:
     return run
 
 
+@pytest.mark.slow
 def test_bbolt_can_modify_the_written_file(bolt: Bolt, tmp_path: Path) -> None:
     """It deletes half of the keys, so that it merges pages at all levels."""
     for seed in range(60):

@@ -26,6 +26,7 @@ FORMATS = ("simple", "table", "json", "fields", "protobuf")
 READS = ("endpoint status", "endpoint hashkv", "endpoint health", "member list", "alarm list")
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("flags", [(), ("--hex",)], ids=["", "hex"])
 @pytest.mark.parametrize("minor", ["3.7", "3.6", "3.5"])
 def test_output_of_each_release(programs: Programs, minor: str, flags: tuple[str, ...]) -> None:
@@ -64,6 +65,7 @@ def test_alarms(programs: Programs) -> None:
     programs("alarm", "disarm", "x")
 
 
+@pytest.mark.slow
 def test_snapshots(pair: Pair, tmp_path: Path) -> None:
     """Both programs report the same status for any snapshot, whichever program saved it."""
     for side in pair.sides:

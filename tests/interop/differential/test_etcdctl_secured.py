@@ -164,6 +164,7 @@ def secured(
         )
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.timeout(170)  # it starts more than a hundred processes
 def test_every_group_of_commands(secured: tuple[Ctl, tuple[str, ...]]) -> None:
     ctl, tls = secured
@@ -175,6 +176,7 @@ def test_every_group_of_commands(secured: tuple[Ctl, tuple[str, ...]]) -> None:
         ctl(*tls, *login, *words.split())
 
 
+@pytest.mark.sampled(cases=1)
 def test_a_certificate_names_its_user(secured: tuple[Ctl, tuple[str, ...]]) -> None:
     """By its common name, unless a password names another one."""
     ctl, tls = secured

@@ -281,6 +281,7 @@ def programs(etcds: Pair) -> Iterator[Programs]:
             side.call(rpcs.AUTH_ROLE_DELETE, pb.AuthRoleDeleteRequest(role=role))
 
 
+@pytest.mark.sampled(cases=1)
 @since("3.7")
 @pytest.mark.timeout(170)  # a session starts up to a hundred processes
 @pytest.mark.parametrize("session", SESSIONS)

@@ -160,6 +160,7 @@ def test_cross_origin_requests_match_etcd(pair: Pair, method: str, path: str) ->
     assert etcd == bundled
 
 
+@pytest.mark.slow
 def test_tokens(start_servers: Any) -> None:
     """A token is taken from the header ``Authorization``, as etcd's documentation shows."""
     pair: Pair = start_servers().pair

@@ -604,6 +604,7 @@ def _(pair: Pair, fresh: Fresh) -> None:
     behaves(pair, what, found["etcd"], found["bundled"])
 
 
+@pytest.mark.sampled(cases=1)
 @not_applicable(SUBJECT is not None, "two etcds of one release do not differ")
 @pytest.mark.parametrize("row", [row.id for row in rows() if row.is_current])
 def test_a_difference_exists(pair: Pair, start_servers: Callable[..., Servers], row: str) -> None:

@@ -50,6 +50,7 @@ RANGES: list[dict[str, Any]] = [
 ]
 
 
+@pytest.mark.sampled(cases=4)
 @pytest.mark.parametrize("fields", RANGES, ids=str)
 def test_ranges(full: Pair, fields: dict[str, Any]) -> None:
     for revision in (0, full.revision - 1, full.revision - 10):

@@ -70,6 +70,7 @@ def refused_at(port: int) -> None:
         caller.recv(1)
 
 
+@pytest.mark.sampled(cases=1)
 @BOTH
 def test_log_lines_match_etcd(binary: Path | None, tmp_path: Path) -> None:
     log = tmp_path / "log"

@@ -32,6 +32,7 @@ def leased(etcds: Pair) -> dict[Remote, str]:
     return {side: f"{lease:x}" for side, lease in zip(etcds.sides, granted, strict=True)}
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("form", ["simple", "json", "fields"])
 def test_lease(programs: Programs, leased: dict[Remote, str], form: str) -> None:
     programs("lease", "grant", "100", "-w", form)
@@ -68,6 +69,7 @@ def written(programs: Programs) -> Programs:
     return programs
 
 
+@pytest.mark.sampled(cases=3)
 @pytest.mark.parametrize(
     "flags", ["", "--prev-kv", "-w fields --prev-kv", "-w json --prev-kv", "-w json", "--hex"]
 )
@@ -129,6 +131,7 @@ def start_both(etcds: Pair) -> Iterator[Callable[..., tuple[Background, Backgrou
         yield start
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("words", "count"),
     [("lock a-lock", 2), ("elect an-election me -w fields", 12), ("watch a --rev=REV -w json", 1)],
@@ -148,6 +151,7 @@ def test_commands_run_until_ctrl_c(
     programs("get", "--prefix", "")
 
 
+@pytest.mark.slow
 def test_leaders_and_progress(programs: Programs, start_both: Any) -> None:
     """Running commands print the changes that other clients make."""
     for leader in start_both("elect", "an-election", "me"):
@@ -165,6 +169,7 @@ def test_leaders_and_progress(programs: Programs, start_both: Any) -> None:
     assert theirs == bundled
 
 
+@pytest.mark.slow
 @since("3.7")
 def test_mirrors_from_a_revision(programs: Programs, start_both: Any) -> None:
     """Each program mirrors its etcd into that of the other."""

@@ -123,6 +123,7 @@ def fill(side: Remote) -> list[str]:
     return ends
 
 
+@pytest.mark.slow
 def test_calls_without_space_and_after_freeing_it(start_servers: Callable[..., Servers]) -> None:
     """The amount of data that fits differs; the behaviour after that must not."""
     servers = start_servers(f"--quota-backend-bytes={16 * MIB}")
@@ -169,6 +170,7 @@ def assert_complete(parts: list[tuple[int, bytes]]) -> None:
     assert parts[-1][0] == 0
 
 
+@pytest.mark.slow
 def test_a_kill_loses_nothing(start_servers: Callable[..., Servers]) -> None:
     """Acknowledged changes survive SIGKILL: keys, revisions, leases, alarms, hashes."""
     servers = start_servers()

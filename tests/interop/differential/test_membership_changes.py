@@ -194,6 +194,7 @@ def forget_first(side: Side) -> None:
     member.close()
 
 
+@pytest.mark.slow
 def test_members_with_unreachable_new_addresses_match_etcd(three: Sides) -> None:
     """All members keep responding, even if another member restarts in between."""
     for at, url in enumerate((NOWHERE, ELSEWHERE)):
@@ -207,6 +208,7 @@ def test_members_with_unreachable_new_addresses_match_etcd(three: Sides) -> None
             three.on_each(lambda side: side.cluster[2].restart())
 
 
+@pytest.mark.slow
 def test_one_of_three_is_down(three: Sides) -> None:
     """Changes that would lose the quorum are refused; the failed member can be removed."""
     time.sleep(HEALTHY_SECONDS)
@@ -225,6 +227,7 @@ def test_one_of_three_is_down(three: Sides) -> None:
     three("member", "list")
 
 
+@pytest.mark.slow
 def test_one_member(one: Sides) -> None:
     """It cannot be removed. A second member can be added at once, a third only after its start."""
     last = one.each(lambda side: ["member", "remove", own(0)(side)])

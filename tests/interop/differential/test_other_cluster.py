@@ -10,6 +10,7 @@ from tests.support.real_etcds import ETCD
 from tests.support.waiting import eventually
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("binary", [ETCD, None], ids=["etcd", "bundled"])
 def test_an_initial_member_waits_for_its_own_cluster(binary: Path | None) -> None:
     with ExitStack() as closing:

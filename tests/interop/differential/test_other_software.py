@@ -59,6 +59,7 @@ def adjacent_ports(count: int) -> int:
     raise AssertionError("no free ports")
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("options", "members"), [((), 1), (("--cluster",), 3)])
 def test_pifpaf(programs: Path, options: tuple[str, ...], members: int) -> None:
     port = adjacent_ports(6)
@@ -102,6 +103,7 @@ def test_etcd3gw(pair: Pair) -> None:
     assert etcd == bundled
 
 
+@pytest.mark.slow
 def test_etcd3_for_node(pair: Pair, node_etcd3: Path) -> None:
     def run(side: Remote) -> str:
         return subprocess.run(

@@ -144,6 +144,7 @@ def clear(pair: Pair) -> None:
     pair.reset()
 
 
+@pytest.mark.slow
 @each_batch
 @settings(bounded, max_examples=40)
 @given(program=st.lists(st.one_of(changes, questions, uses, uses, logins), max_size=25))
@@ -152,6 +153,7 @@ def test_users_and_roles(secured: Pair, program: list[Call | str], batch: int) -
     run(secured, START + program)
 
 
+@pytest.mark.slow
 @each_batch
 @settings(bounded, max_examples=40)
 @given(program=st.lists(st.one_of(changes, uses, uses, uses, logins, logins), max_size=25))

@@ -40,6 +40,7 @@ def test_compaction(living_pair: Callable[[], Pair], program: list[Operation], b
     run(living_pair(), program)
 
 
+@pytest.mark.slow
 @each_batch
 @settings(bounded, max_examples=20)
 @given(program=programs(kv_operations, lease_operations, lease_operations, background_compactions))
@@ -47,6 +48,7 @@ def test_leases(living_pair: Callable[[], Pair], program: list[Operation], batch
     run(living_pair(), program, hashes=False)
 
 
+@pytest.mark.slow
 @each_batch
 @settings(bounded, max_examples=20)
 @given(program=programs(kv_operations, watch_operations, background_compactions))

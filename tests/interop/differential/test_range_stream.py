@@ -62,6 +62,7 @@ requests = message(
 )
 
 
+@pytest.mark.slow
 def test_random_ranges(pair: Pair) -> None:
     for number in range(40):
         key = bytes([97 + number % 3, 97 + number % 11])
@@ -77,6 +78,7 @@ def test_random_ranges(pair: Pair) -> None:
     check()
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("limit", [0, 1, 10, 11, 39])
 def test_large_values_in_chunks(living_pair: Callable[[], Pair], limit: int) -> None:
     pair = living_pair()

@@ -22,6 +22,7 @@ def random_operations(random):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(scaled(1, 5)))
 def test_hashes_match_at_every_revision(pair, seed):
     random = Random(seed)

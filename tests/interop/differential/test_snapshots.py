@@ -69,6 +69,7 @@ def everything(server: Server) -> None:
     server.log_in()
 
 
+@pytest.mark.sampled(cases=1)
 @both_ways
 @pytest.mark.parametrize("fill", [everything, nothing, only_deleted_keys])
 def test_a_snapshot_restores_on_the_other_server(
@@ -91,6 +92,7 @@ def test_a_snapshot_restores_on_the_other_server(
     assert new.contents() == old.contents()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("minor", first_in_gate("3.5", "3.6", "3.7"))
 def test_every_release_serves_a_bundled_snapshot(start: Start, tmp_path: Path, minor: str) -> None:
     """Our cluster's version does not keep an older etcd from starting."""

@@ -43,6 +43,7 @@ def put(pair: Pair, key: bytes, value: bytes = b"", **fields: Any) -> int:
     return int(pair.call(rpcs.KV_PUT, key=key, value=value, **fields).reply.header.revision)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("fragment", [False, True])
 def test_a_batch_larger_than_a_message(pair: Pair, open_watch: OpenWatch, fragment: bool) -> None:
     for number in range(5):
@@ -68,6 +69,7 @@ def test_fragments_of_one_revision(pair: Pair, open_watch: OpenWatch) -> None:
     watch.end()
 
 
+@pytest.mark.slow
 def test_catching_up_over_more_than_a_thousand_revisions(pair: Pair, open_watch: OpenWatch) -> None:
     for number in range(1100):
         put(pair, b"k%d" % (number % 7))
@@ -79,6 +81,7 @@ def test_catching_up_over_more_than_a_thousand_revisions(pair: Pair, open_watch:
     watch.end()
 
 
+@pytest.mark.slow
 def test_catching_up_during_writes(pair: Pair) -> None:
     """The batches are random then, but not the events and their order."""
     for number in range(500):
@@ -104,6 +107,7 @@ def test_catching_up_during_writes(pair: Pair) -> None:
     assert seen[0] == seen[1] == list(range(pair.base_revision, pair.base_revision + 1001))
 
 
+@pytest.mark.slow
 def test_many_watchers_on_one_stream(pair: Pair, open_watch: OpenWatch) -> None:
     watch = open_watch()
     for number in range(100):

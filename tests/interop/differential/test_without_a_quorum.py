@@ -1,10 +1,13 @@
 """All calls that depend on a leader, to a member whose two peers are down."""
 
+import pytest
+
 from tests.support.lockstep.comparison import Delta
 from tests.support.lockstep.differences import Excuses
 from tests.support.lockstep.orphan import CALLS, PAGES, STREAMS, answers
 
 
+@pytest.mark.slow
 def test_a_member_without_a_quorum_responds_as_etcd_does() -> None:
     assert answers().keys() == {*CALLS, *PAGES, *STREAMS}
     found = [

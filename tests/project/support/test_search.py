@@ -62,6 +62,7 @@ def plant(monkeypatch):
     return in_class
 
 
+@pytest.mark.slow
 def test_client_with_every_recipe_survives_a_leader_kill():
     app = App("c1", retry="exactly_once", recipes=tuple(RECIPES))
     record = run(
@@ -81,6 +82,7 @@ def test_seeds_draw_every_kind_of_fault_and_recipe():
     assert {len(plan.faults) for plan in plans} == {1, 2, 3}
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("seed", "variant"), [(5000053, "freeze"), (5000116, "restart"), (5000108, "slow")]
 )
@@ -90,6 +92,7 @@ def test_an_overload_breaks_no_rule(seed, variant):
     assert [str(each) for each in check(run(plan))] == []
 
 
+@pytest.mark.slow
 def test_repeated_logins_are_detected():
     with BUGS["a_slow_login_counts_as_stuck"].planted():
         record = run(draw(5000116), faults_only=True)
@@ -105,6 +108,7 @@ def full_store_plan(variant="quota", *, is_blocking=False):
     return Plan(0, size=1, apps=apps, faults=(PlannedFault("full_store", 2, 10, variant=variant),))
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("variant", "is_blocking"), [("quota", False), ("in_flight", True)])
 def test_a_full_store_rejects_writes_and_breaks_no_rule(variant, is_blocking):
     record = run(full_store_plan(variant, is_blocking=is_blocking))
@@ -114,6 +118,7 @@ def test_a_full_store_rejects_writes_and_breaks_no_rule(variant, is_blocking):
     assert all(record.apps[app].runs for app in record.plan.apps)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     "name",
     [
@@ -128,6 +133,7 @@ def test_a_leaders_bug_is_detected(name):
         assert any(violations_of(run(plan), BUGS[name].rule) for plan in plans)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("is_blocking", [False, True])
 def test_a_client_that_closes_under_a_function_must_keep_its_lease(is_blocking):
     app = App("c1", 0.1, is_blocking=is_blocking, closes_early=True, closes_leaders=True)
@@ -183,6 +189,7 @@ def test_seeds_before_the_bursts_keep_their_plans(capsys):
     assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "2be8e6c35af52e11"
 
 
+@pytest.mark.slow
 def test_about_half_of_the_plans_and_their_applications_are_blocking():
     plans = [draw(seed) for seed in islice(blocking_seeds(0), 100)]
     assert 160 < plans[-1].seed - FIRST_FEATURE_SEED < 240
@@ -231,6 +238,7 @@ def test_rate_of_violations_is_limited(seeds, allowed):
     assert not passes(allowed + 1)
 
 
+@pytest.mark.slow
 def test_regret_shows_wins_and_losses():
     def regret(fault):
         result = examine(Plan(0, apps=(App("c1", mix="reads"),), faults=(fault,)), twin_share=1)
@@ -243,6 +251,7 @@ def test_regret_shows_wins_and_losses():
         assert regret(PlannedFault("delay", 2, 8, (0, 1, 2), "clients", 0.4)) > 0
 
 
+@pytest.mark.slow
 def test_jobs_report_each_seed_in_order(monkeypatch, capsys):
     monkeypatch.setattr(command, "draw", lambda seed: replace(small_plan(), seed=seed))
     assert command.main(["--first=7", "--seeds=2", "--jobs=2"]) == 0
@@ -377,6 +386,7 @@ def test_a_run_that_cannot_be_canceled_leaves_no_patch(monkeypatch):
     assert (runner.CallState.error, runner.WatchableStore._publish) == originals
 
 
+@pytest.mark.slow
 def test_a_seed_replays_without_log_handlers(monkeypatch):
     apps = (App("c1", is_blocking=True, closes_early=True, recipes=("watch", "lease")),)
     plan = Plan(0, apps=apps, faults=(PlannedFault("kill", 1, 2),))

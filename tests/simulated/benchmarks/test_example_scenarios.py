@@ -37,6 +37,7 @@ def test_the_default_policy_meets_the_thresholds(name, via, tmp_path):
     assert availability.has_passed(benchmark)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", first_in_gate(*FLEETS))
 def test_a_small_fleet_of_the_default_policy_meets_the_thresholds(name, tmp_path):
     path, options = availability.FOLDER / f"{name}.toml", {"clients": 20}
@@ -45,6 +46,7 @@ def test_a_small_fleet_of_the_default_policy_meets_the_thresholds(name, tmp_path
     assert Benchmark(plan, tmp_path).run() == 0
 
 
+@pytest.mark.slow
 def test_the_overview_shows_the_worst_run_and_names_the_route_that_missed(tmp_path):
     met = simulate("hung-follower", "health_aware", Via.DIRECT, tmp_path)
     missed = simulate("hung-follower", "pinned_multi", Via.DNS, tmp_path)

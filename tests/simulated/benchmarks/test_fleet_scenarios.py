@@ -31,6 +31,7 @@ def results(saved):
     return {row["measure"]: row["values"][0] for row in saved["focus"]}
 
 
+@pytest.mark.slow
 def test_the_manuals_fleet_is_reported_in_80_columns_two_charts_and_json(bench, tmp_path):
     text = documented_scenario("fleet.toml", tmp_path).read_text().replace("200", str(CLIENTS))
     _, output, saved = bench(text, "--balancer=health_aware")
@@ -48,6 +49,7 @@ def test_the_manuals_fleet_is_reported_in_80_columns_two_charts_and_json(bench, 
     assert bench(text, "--balancer=health_aware")[2]["runs"] == saved["runs"]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("via", ["direct", "dns", "load-balancer", "grpc-balancer"])
 def test_the_start_of_a_fleet_is_not_counted(bench, via):
     text = f"workload = {{clients = {CLIENTS}, rate = 1, duration = 8}}"
@@ -71,6 +73,7 @@ def test_a_fleet_starts_gently_and_pays_for_its_logins(bench):
     assert 0 < results(saved)["time to recover"] < 5
 
 
+@pytest.mark.slow
 def test_every_client_has_the_users_settings(bench):
     Path("etcd.toml").write_text("timeout = 0.5")
     fault = 'fault = [{kind = "pause", target = "all"}]'
@@ -80,6 +83,7 @@ def test_every_client_has_the_users_settings(bench):
     assert {round(took_ms) for _, _, took_ms, error, _ in run["calls"] if error} == {500}
 
 
+@pytest.mark.slow
 def test_each_threshold_can_be_exceeded(bench):
     keys = (
         "lost_leases",

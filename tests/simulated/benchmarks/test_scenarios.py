@@ -31,6 +31,7 @@ def serving(outcome, start, end):
     return {call.member for call in outcome.calls() if not call.error and start < call.ended < end}
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize(("ratio", "puts"), [(0, 0), (0.2, 12), (1, 60)])
 def test_the_workload_sets_the_requests(ratio, puts, monkeypatch):
     sizes, real_put = set(), AsyncClient.put
@@ -45,6 +46,7 @@ def test_the_workload_sets_the_requests(ratio, puts, monkeypatch):
     assert len(serving(outcome, 0, 3)) == 5
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("via", ["dns", "load-balancer"])
 def test_behind_one_address_only_health_aware_escapes_a_hung_member(via):
     outcomes = run_all(faults.HANG.sustained(), [ROUND_ROBIN, HEALTH_AWARE], via=via, auth=True)
@@ -59,11 +61,13 @@ def test_behind_a_grpc_balancer_only_health_aware_saves_the_reads():
     assert (15 < unlucky < 50, retried <= 2) == (True, True)
 
 
+@pytest.mark.slow
 def test_every_client_of_a_load_balancer_starts_on_the_member_that_will_fail():
     for outcome in run_all(faults.HANG_LOAD_BALANCER, [ROUND_ROBIN, HEALTH_AWARE], rate=50):
         assert serving(outcome, 0, 2) == {outcome.faulted}
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     "kind", [Kind.KILL, Kind.STOP, Kind.PAUSE, Kind.PARTITION, Kind.BLACK_HOLE]
 )
@@ -73,6 +77,7 @@ def test_a_member_recovers_only_when_its_last_fault_ends(kind):
     assert "m1" in serving(outcome, 6, 14)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", first_in_gate(Kind.KILL, Kind.PAUSE, Kind.PARTITION))
 def test_a_rolling_restart_does_not_repair_another_fault(kind):
     outcome = run(Fault(kind, at=1), Fault(Kind.ROLLING_RESTART), members=5)
@@ -83,6 +88,7 @@ def test_a_rolling_restart_does_not_repair_another_fault(kind):
     assert 3 <= outcome.seconds - restarts[-1].ended < 4
 
 
+@pytest.mark.slow
 def test_roles_are_resolved_when_each_fault_begins():
     move, kill, first, second = run(
         Fault(Kind.MOVE_LEADER, at=1),
@@ -94,7 +100,7 @@ def test_roles_are_resolved_when_each_fault_begins():
     assert len({*kill.members, *first.members, *second.members}) == 3
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("members", [3, 4])
 @pytest.mark.parametrize("target", ["minority", "majority"])
 def test_only_a_majority_costs_the_quorum_and_the_cluster_recovers(target, members):
@@ -103,6 +109,7 @@ def test_only_a_majority_costs_the_quorum_and_the_cluster_recovers(target, membe
     assert serving(outcome, 8, 9)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("kind", [Kind.SLOW_DISK, Kind.DELAY, Kind.STALL])
 def test_a_degraded_member_is_slow_until_the_fault_ends(kind):
     outcome = run(Fault(kind, duration=3, latency=0.2), client=PINNED_MULTI)
@@ -127,6 +134,7 @@ def test_zones_add_latency():
     assert min(call.seconds for call in outcome.calls("put")) > 0.06
 
 
+@pytest.mark.slow
 def test_a_fault_during_an_election_waits_for_the_new_leader():
     first, second = run(*(Fault(Kind.KILL, "leader", at) for at in (2, 2.5)), members=5).injections
     assert first.members != second.members

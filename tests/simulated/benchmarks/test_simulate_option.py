@@ -60,6 +60,7 @@ def saved():
     return json.loads(Path("out/results.json").read_text())
 
 
+@pytest.mark.slow
 def test_results_are_labeled_and_depend_only_on_the_seed(bench, tmp_path):
     path = documented_scenario("upgrade.toml", tmp_path)
     options = (f"--scenario={path}", "--auth", "--rate=10", "--balancer=health_aware")
@@ -79,6 +80,7 @@ def test_results_are_labeled_and_depend_only_on_the_seed(bench, tmp_path):
     assert saved()["runs"][0]["calls"] == first["runs"][0]["calls"]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("policy", "exit_code"), [("health_aware", 0), ("round_robin", 3)])
 def test_thresholds_judge_the_configured_policy(bench, tmp_path, policy, exit_code):
     Path("etcd.toml").write_text(f'balancer = "{policy}"')
@@ -88,6 +90,7 @@ def test_thresholds_judge_the_configured_policy(bench, tmp_path, policy, exit_co
     assert {check["policy"] for check in saved()["thresholds"]} == {policy}
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("key", "observed"),
     [("failed_percent", "100%"), ("longest_outage", "6 s"), ("lost_leases", "1")],
@@ -98,6 +101,7 @@ def test_each_threshold_sets_the_exit_code(bench, key, observed):
     assert (code, f"pinned_multi: {key} exceeded: {observed} (limit 0" in output) == (3, True)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("policy", "exit_code"), [("health_aware", 0), ("pinned_multi", 3)])
 def test_the_event_delay_threshold_judges_a_watch_on_the_faulty_member(bench, policy, exit_code):
     fault = 'fault = [{kind = "pause"}]'
@@ -105,6 +109,7 @@ def test_the_event_delay_threshold_judges_a_watch_on_the_faulty_member(bench, po
     assert bench("--scenario=s.toml", "--rate=4", f"--balancer={policy}")[0] == exit_code
 
 
+@pytest.mark.slow
 def test_the_table_shows_the_write_outage_that_is_judged_although_reads_succeed(bench):
     fault = 'fault = [{kind = "slow-disk", target = "all", latency = 10}]'
     Path("s.toml").write_text(f"thresholds.longest_outage = 1\n{fault}")
@@ -113,6 +118,7 @@ def test_the_table_shows_the_write_outage_that_is_judged_although_reads_succeed(
     assert saved()["comparison"][0]["longest_outage_ms"] == [6000]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("policy", ["pinned_single", "round_robin"])
 def test_the_default_run_equals_a_configuration_that_only_names_the_balancer(bench, policy):
     options = ("--fault=hang", "--rate=4", f"--balancer={policy}")
@@ -140,6 +146,7 @@ def test_other_policies_do_not_change_the_results_of_a_policy(bench):
     assert [run for run in saved()["runs"] if run["policy"] == "health_aware"] == alone
 
 
+@pytest.mark.slow
 def test_the_chart_marks_events_and_keeps_names_whole(bench):
     title = "Le\N{NO-BREAK SPACE}leader\N{IDEOGRAPHIC SPACE}hangs"
     fault = 'fault = [{kind = "pause", target = "leader"}, {kind = "pause", at = 6}]'
@@ -165,6 +172,7 @@ def test_long_names_break_between_words(lines):
     assert label_lines(ClientSpec(name)) == lines
 
 
+@pytest.mark.slow
 def test_the_worst_random_schedule_is_saved_and_replays_exactly(bench):
     policies = ("--balancer=bench_policies:works", "--balancer=health_aware")
     code, output = bench("--fault=random", "--schedules=4", "--seed=3", "--rate=5", *policies)
@@ -179,6 +187,7 @@ def test_the_worst_random_schedule_is_saved_and_replays_exactly(bench):
     assert [run["calls"] for run in saved()["runs"]] == calls
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("policy", "exit_code"), [("in_pick", 1), ("in_update", 1), ("in_constructor", 128)]
 )
@@ -191,6 +200,7 @@ def test_an_exception_in_a_policy_shows_its_traceback(bench, policy, exit_code):
         assert "in bug" in saved()["missing"][0]["traceback"]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("kind", "settings", "exit_code"),
     [

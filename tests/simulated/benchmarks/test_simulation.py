@@ -32,6 +32,7 @@ def test_every_cell_is_within_ten_points_of_both_ends_of_the_readme_range():
             assert max(abs(rate - end) for end in ends) <= 10, (policy.name, fault.name, rate)
 
 
+@pytest.mark.slow
 def test_round_robin_without_pings_fails_like_clientv3_while_a_follower_hangs():
     """The README names these settings as the ones that match Go's defaults."""
     hang = next(fault for fault in failover.FAULTS if fault.name == "hang")

@@ -67,6 +67,7 @@ async def test_a_mirror_maker_checks_the_destination_in_pages(connect, direct, m
         assert max(costs.loaded) == 4
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("resets", [False, True])
 async def test_an_outage_before_a_mirror_makers_scan_only_delays_sync(
     cluster, connect, direct, monkeypatch, resets

@@ -8,7 +8,7 @@ With ``--one-variant``, a test runs on a single combination. A hash of its name 
 combination, so the choice is the same in every run and the suite as a whole uses all of them.
 
 Any test can have the ``sampled`` marker. The gate then runs just enough cases to use each value of
-each of its parameters, and the other cases count as ``slow``.
+each of its parameters, or a fixed choice of ``cases=N``. The other cases count as ``slow``.
 """
 
 from collections import Counter, defaultdict
@@ -55,7 +55,11 @@ def pytest_addoption(parser):
 def pytest_collection_modifyitems(config, items):
     for cases in cases_by_test(items, "sampled"):
         quick = [case for case in cases if not case.get_closest_marker("slow")]
-        for case in set(quick) - cover(quick, columns_of(cases[0])):
+        if count := cases[0].get_closest_marker("sampled").kwargs.get("cases"):
+            sample = set(sorted(quick, key=fixed_rank)[:count])
+        else:
+            sample = cover(quick, columns_of(cases[0]))
+        for case in set(quick) - sample:
             case.add_marker(pytest.mark.slow)
     yield  # -m and -k select here
     names_cases = any("[" in argument for argument in config.args)

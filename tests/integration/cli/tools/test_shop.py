@@ -74,6 +74,7 @@ async def test_a_crashed_instance_does_not_deregister(config):
         assert "leaving" not in deleted.prev_kv.text
 
 
+@pytest.mark.slow
 @pytest.mark.process
 def test_the_demo_workload_runs(tmp_path):
     with console("--demo", TMPDIR=str(tmp_path)) as running:

@@ -182,6 +182,7 @@ def endless_changes(ways: tuple[FaultProxy, FaultProxy]) -> Iterator[list[str]]:
         yield lists[at % len(lists)]
 
 
+@pytest.mark.slow
 @on_one_server
 @policies
 def test_a_thousand_changes_leave_no_socket_and_no_thread(

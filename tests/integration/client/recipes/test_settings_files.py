@@ -24,6 +24,7 @@ def can_save(values, file):
     return True
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("shell", SHELLS)
 @given(texts=st.lists(TEXTS, min_size=20, max_size=20))
 @example(texts=["it's on", "$(touch ran)", "it's$(touch ran) #", r"\\host\d+", "it's 5$", 'a"\n'])

@@ -59,6 +59,7 @@ def connect(address, stack):
     return connect
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("key", "prefix"),
     [("a/", True), ("a/k", False), ("only", False)],

@@ -165,6 +165,7 @@ def test_every_unary_call_works_as_the_clients_first_use(settings, server_kind):
     assert {name: each.partition(":")[0] for name, each in failures.items()} == expected, failures
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     "extra",
     [

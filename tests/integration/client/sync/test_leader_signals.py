@@ -59,6 +59,7 @@ PROGRAMS = {
 }
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("program", PROGRAMS.values(), ids=PROGRAMS)
 def test_sigterm_resigns_after_the_cleanup(server, direct, program):
     election = direct.election("job.once/turn")

@@ -29,6 +29,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("kind", "program", "outcome"),
     [

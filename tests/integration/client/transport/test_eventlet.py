@@ -43,6 +43,7 @@ with Client(sys.argv[1], ca=sys.argv[2] or None, timeout=60) as client:
 """
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("secure", [False, True])
 def test_green_threads_share_a_client(server_kind: str, secure: bool, tmp_path: Path) -> None:
     flags, ca, scheme = [], "", "http"

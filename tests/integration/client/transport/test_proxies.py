@@ -85,6 +85,7 @@ def between(
         ports.release()
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("idle_seconds", [60])  # haproxy would cut a put that a stall delays
 def test_calls_continue_while_a_proxy_closes_its_connections(
     between: str, connect: Connect

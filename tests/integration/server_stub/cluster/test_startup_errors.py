@@ -41,6 +41,7 @@ def process(member: object) -> LocalMember:
     return member
 
 
+@pytest.mark.slow
 def test_members_with_an_empty_directory_are_rejected(cluster: LocalCluster) -> None:
     """A first member and one that joined later, each with its old id."""
     joined = process(cluster.add_learner())
@@ -51,6 +52,7 @@ def test_members_with_an_empty_directory_are_rejected(cluster: LocalCluster) -> 
     assert cluster.statuses(), "the others keep running"
 
 
+@pytest.mark.slow
 def test_an_empty_directory_is_rejected_when_all_start_together(cluster: LocalCluster) -> None:
     """No member answers when it starts; the others tell it when they connect."""
     own_id = cluster_id_of(cluster, process(cluster[2]))
@@ -97,6 +99,7 @@ def test_a_removed_member_stops_and_cannot_rejoin(cluster: LocalCluster) -> None
     removed.close()
 
 
+@pytest.mark.slow
 def test_a_member_that_was_not_added_is_rejected(cluster: LocalCluster) -> None:
     known = ",".join(f"{member.name}={member.peer_url}" for member in cluster)
     with ExitStack() as closing:

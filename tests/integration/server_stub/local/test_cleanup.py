@@ -45,6 +45,7 @@ def assert_nothing_is_left(started: list[list[str]]) -> None:
     eventually(lambda: not leftovers(), WAIT_SECONDS, message=leftovers)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("options", ["size=2", "size=2, processes=True, partitions=True"])
 @pytest.mark.parametrize("body", [WITH, FORGOTTEN], ids=["interrupted", "forgotten"])
 def test_closing_leaves_no_process_or_file(body: str, options: str) -> None:

@@ -40,6 +40,7 @@ def test_a_learner_joins_and_is_promoted(start: Start) -> None:
     eventually(lambda: has(learner, b"after"), 60, ignoring=CallFailed)
 
 
+@pytest.mark.slow
 def test_promote_waits_until_the_member_has_applied_it(start):
     cluster = start(partitions=True)
     learner = cluster.add_learner()
@@ -71,6 +72,7 @@ def test_a_voter_joins_a_cluster_of_one(start: Start) -> None:
     assert cluster.leader() is None
 
 
+@pytest.mark.slow
 def test_a_rejected_change_raises(start: Start) -> None:
     cluster = start("--strict-reconfig-check=false")
     cluster.add_learner(start=False)
@@ -95,6 +97,7 @@ def test_membership_changes_use_the_cluster_login(start):
     assert len(cluster) == 1
 
 
+@pytest.mark.slow
 def test_a_removal_succeeds_if_the_leader_exits_before_it_responds(start, monkeypatch):
     cluster = start(*QUICK, size=2)
     leaving = cluster.wait_for_leader()

@@ -9,6 +9,7 @@ from tests.support.real_etcds import ETCD
 pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
 
 
+@pytest.mark.slow
 def test_every_member_knows_a_new_etcd_before_it_starts():
     with LocalCluster(partitions=True) as cluster:
         leader = cluster.wait_for_leader()

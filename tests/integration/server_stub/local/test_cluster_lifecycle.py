@@ -83,6 +83,7 @@ def test_a_member_stops_and_starts_again(start: Start) -> None:
         member.launch()
 
 
+@pytest.mark.slow
 def test_a_whole_cluster_restarts(start: Start) -> None:
     cluster = start()
     put(cluster[0], b"k")
@@ -110,6 +111,7 @@ def test_a_paused_leader_is_replaced(start: Start, member_kind: str) -> None:
     eventually(lambda: put(leader, b"k"), 60, ignoring=CallFailed)
 
 
+@pytest.mark.slow
 def test_an_exception_in_the_with_block_leaves_nothing(member_kind: str) -> None:
     threads = set(threading.enumerate())
     cluster = cluster_of(member_kind, size=2, partitions=True)

@@ -14,6 +14,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.process
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("resets", [False, True], ids=["stall", "reset"])
 def test_an_isolated_leader_is_replaced(start: Start, resets: bool) -> None:
     cluster = start(partitions=True)
@@ -91,6 +92,7 @@ def test_partitions_need_the_option(start: Start) -> None:
         cluster.isolate(cluster[0])
 
 
+@pytest.mark.slow
 @pytest.mark.real_etcd
 @not_applicable(sys.platform != "linux", "only Linux tells whose a connection is")
 def test_members_with_tls_can_be_partitioned(etcd_binary: Path) -> None:
@@ -106,6 +108,7 @@ def test_members_with_tls_can_be_partitioned(etcd_binary: Path) -> None:
         eventually(lambda: has(leader, b"k"), 60, ignoring=CallFailed)
 
 
+@pytest.mark.slow
 def test_healing_one_partition_leaves_the_other_in_place(start: Start) -> None:
     cluster = start(partitions=True)
     with cluster.isolated(cluster[0]):

@@ -48,6 +48,7 @@ def test_clients_are_redirected_and_the_store_is_reset(pytester, monkeypatch):
     assert list(temporary.iterdir()) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -64,6 +65,7 @@ def test_the_manual_tests_its_flask_application(pytester, options):
     pytester.runpytest_subprocess(*options).assert_outcomes(passed=4 if options else 2)
 
 
+@pytest.mark.slow
 def test_fixtures_ignore_the_connection_settings_of_the_shell(pytester, monkeypatch, real_cluster):
     variables = {
         "CONFIG": str(pytester.makefile(".toml", 'cluster_id = "7"\nserver_name = "production"')),

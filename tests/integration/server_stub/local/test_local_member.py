@@ -47,6 +47,7 @@ def binary(request: pytest.FixtureRequest) -> Path | None:
     return ETCD if request.param == "etcd" else None
 
 
+@pytest.mark.sampled(cases=1)
 def test_start_kill_stop_and_restart(binary: Path | None) -> None:
     threads = set(threading.enumerate())
     with LocalMember(binary=binary) as member:

@@ -25,6 +25,7 @@ def test_the_documented_example_runs(pytester: pytest.Pytester) -> None:
     pytester.runpytest_subprocess(*QUIET, "--strict-markers").assert_outcomes(passed=2)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("default_transport")
 @pytest.mark.timeout(600)  # a thorough run simulates 20 seeds, on a third of a core
 def test_the_documented_seed_exposes_the_unfenced_write_and_fencing_fixes_it(pytester):
@@ -37,6 +38,7 @@ def test_the_documented_seed_exposes_the_unfenced_write_and_fencing_fixes_it(pyt
     pytester.runpytest_subprocess(*QUIET, *scaled(replay, [])).assert_outcomes(passed=scaled(1, 20))
 
 
+@pytest.mark.slow
 def test_markers_set_the_options(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -65,6 +67,7 @@ def test_markers_set_the_options(pytester: pytest.Pytester) -> None:
     pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=3)
 
 
+@pytest.mark.slow
 def test_a_client_of_the_member_or_of_the_cluster(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -87,6 +90,7 @@ def test_a_client_of_the_member_or_of_the_cluster(pytester: pytest.Pytester) -> 
     pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=3)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("options", "mark"), COMBINATIONS)
 def test_the_async_client_connects_with_tls_and_is_closed(pytester, run_pytest, options, mark):
     pytester.makepyfile(
@@ -114,6 +118,7 @@ def test_the_async_client_connects_with_tls_and_is_closed(pytester, run_pytest, 
     run_pytest(*options).assert_outcomes(passed=2)
 
 
+@pytest.mark.slow
 def test_a_session_shares_its_members(pytester: pytest.Pytester) -> None:
     pytester.makeconftest(
         """

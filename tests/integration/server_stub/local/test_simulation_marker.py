@@ -14,6 +14,7 @@ def collected(result):
     return [line.partition("::")[2] for line in result.outlines if "::" in line]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("options", "mark"), COMBINATIONS)
 def test_with_an_async_plugin_only_marked_tests_are_simulated(pytester, run_pytest, options, mark):
     pytester.makepyfile(
@@ -39,6 +40,7 @@ def test_with_an_async_plugin_only_marked_tests_are_simulated(pytester, run_pyte
     run_pytest(*options).assert_outcomes(passed=4)
 
 
+@pytest.mark.slow
 def test_without_an_async_plugin_marks_and_fixtures_work_as_usual(pytester, run_pytest):
     pytester.makepyfile(
         """
@@ -235,6 +237,7 @@ def test_an_invalid_seed_range_is_a_usage_error(run_pytest, value):
     result.stderr.fnmatch_lines([f"*must be a positive count*; got '{value}'"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -270,6 +273,7 @@ def test_the_printed_command_replays_only_the_failure(pytester, run_pytest, opti
     assert command in replayed
 
 
+@pytest.mark.slow
 def test_real_and_simulated_clients_treat_variables_alike(pytester, run_pytest, monkeypatch):
     variables = {
         "NAMESPACE": "shop/",
@@ -313,6 +317,7 @@ def test_real_and_simulated_clients_treat_variables_alike(pytester, run_pytest, 
     run_pytest().assert_outcomes(passed=3)
 
 
+@pytest.mark.slow
 def test_an_isolated_simulated_client_takes_the_urls_namespace(pytester, run_pytest, monkeypatch):
     monkeypatch.setenv("ETCD_PINWHEEL_ENDPOINTS", "etcd://127.0.0.1:2379?namespace=shop/")
     pytester.makepyfile(

@@ -131,6 +131,7 @@ def test_kill_at_random_moments_loses_nothing() -> None:
             check(member, promised)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_kill_while_snapshots_are_taken() -> None:
     """One every 50 entries, so that most kills are near one."""

@@ -24,6 +24,7 @@ def downgrade(member: AnyMember, action: str, version: str = "") -> None:
     call(member.endpoint, rpcs.MAINTENANCE_DOWNGRADE, asked, 10.0)
 
 
+@pytest.mark.slow
 @pytest.mark.process
 def test_a_cluster_downgrades_and_upgrades_again() -> None:
     """One member after the other, as with etcd's programs."""

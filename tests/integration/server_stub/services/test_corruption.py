@@ -11,6 +11,7 @@ from tests.support.waiting import eventually, wait_for_output
 WAIT_SECONDS = 30.0
 
 
+@pytest.mark.slow
 @pytest.mark.process
 def test_a_member_with_a_diverged_store_does_not_start() -> None:
     with LocalCluster("--initial-corrupt-check", size=3, processes=True) as cluster:

@@ -101,6 +101,7 @@ def test_records_are_framed_as_by_etcd(etcd: LocalMember) -> None:
     assert path.read_bytes()[: records.offset] == framed
 
 
+@pytest.mark.slow
 def test_this_server_reads_several_files_of_etcd(etcd: LocalMember) -> None:
     value = b"v" * 1_400_000
     for number in range(50):

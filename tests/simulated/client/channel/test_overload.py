@@ -123,6 +123,7 @@ async def test_a_slow_cluster_gets_few_extra_requests(cluster, connect):
     assert await rpcs_per_call("health_aware") <= 1.3 * await rpcs_per_call("round_robin")
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("is_behind_one_address", [False, True])
 async def test_each_client_logs_in_once_after_all_tokens_are_lost(
     cluster, connect, policy, is_behind_one_address

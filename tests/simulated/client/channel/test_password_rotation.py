@@ -110,6 +110,7 @@ async def test_calls_wait_for_a_rotation_to_be_undone(connect):
     assert (await read).text == "v"
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("seconds", [0.1, 5, math.inf])
 async def test_a_busy_client_paces_its_logins_and_password_reads(connect, seconds):
     provider, reads, calls = Mock(return_value="old"), [], []

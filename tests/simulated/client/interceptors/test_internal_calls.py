@@ -66,6 +66,7 @@ async def test_each_check_has_the_context_of_its_claim(cluster, connect, per_att
     assert not any(lock.lost for lock in locks.values())
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("name", ["Tenant", "Audit", "RateLimit", "FailTwice"])
 async def test_claims_outlast_a_load_through_the_manuals_interceptors(connect, name):
     names = from_the_manual()

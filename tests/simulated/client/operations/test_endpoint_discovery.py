@@ -70,7 +70,7 @@ async def test_a_lost_quorum_keeps_the_discovered_endpoints(cluster, connect, po
     assert sum(each.name == "endpoints_changed" for each in cluster.timeline) == 1
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("outage_seconds", [3, 200])
 async def test_a_client_syncs_again_after_an_outage(cluster, connect, policy, outage_seconds):
     stable = cluster.load_balancer().endpoint

@@ -94,6 +94,7 @@ async def test_a_connected_member_outlasts_its_record(cluster, discover):
     assert set(client.endpoints) == urls([cluster[0]])
 
 
+@pytest.mark.sampled(cases=1)
 async def test_records_of_another_cluster_never_split_the_writes(cluster, discover, policy):
     zone = Zone([cluster[1], cluster[2]])
     await cluster.restore(await cluster.snapshot(), [cluster[0]], new_cluster_id=True)

@@ -163,6 +163,7 @@ async def test_a_watch_that_starts_in_the_future_is_checked_too(cluster, connect
         assert now() - started < route.allowance(WATCH_FAILOVER[PAUSE])
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("interval", "checks"), [(None, range(2, 9)), (1, range(48, 61)), (0, [0])]
 )

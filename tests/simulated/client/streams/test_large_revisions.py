@@ -54,7 +54,7 @@ async def test_a_response_of_ten_seconds_arrives(cluster, connect, direct, via, 
     assert len(attempts) <= (3 if via == "grpc_balancer" else 1)
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("balancer", ["health_aware", "round_robin", "pinned_single"])
 @pytest.mark.parametrize("via", ["direct", "grpc_balancer"])
 @pytest.mark.parametrize(("seconds", "max_attempts"), [(10, 3), (30, 3), (200, 4)])

@@ -19,6 +19,7 @@ from tests.support import determinism, threaded_determinism
 pytestmark = pytest.mark.usefixtures("default_transport")
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("count", [2, pytest.param(200, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("program", [determinism, threaded_determinism], ids=["tasks", "threads"])
@@ -29,6 +30,7 @@ def test_seeds_give_identical_traces_in_two_processes_without_sockets(program, c
     assert len({line.split()[0] for line in first}) == count
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("program", [determinism, threaded_determinism], ids=["tasks", "threads"])
 def test_simulations_on_two_threads_do_not_affect_each_other(program):
     run = partial(simulate, program.scenario, seed=1, size=1, faults=True)

@@ -189,6 +189,7 @@ async def in_new_thread_for_a_simulated_thread(pool, work):
     await cluster.submit(wait)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     "in_thread",
     [
@@ -278,6 +279,7 @@ def short_grace(monkeypatch):
 # A thread that held the clock in the next tests would cause a warning after stuck_seconds.
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("wait", [partial(asyncio.sleep, 30), sleep_in_tasks, wait_for_etcd])
 def test_a_busy_thread_that_nothing_waits_for_soon_releases_the_clock(wait, short_grace):
     async def scenario(cluster):

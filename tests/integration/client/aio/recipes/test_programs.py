@@ -66,6 +66,7 @@ def free_port() -> Iterator[int]:
     ports.release()
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("example", SAID)
 def test_an_example_prints_its_expected_output(example: str, start: Any) -> None:
     process = start("-W", "error", example)
@@ -78,6 +79,7 @@ def test_the_second_cron_job_does_nothing(start: Any, same_day: None) -> None:
         assert start("cron_job.py").communicate(timeout=WAIT_SECONDS)[0] == expected
 
 
+@pytest.mark.slow
 def test_the_shop_examples_tests_pass(start: Any) -> None:
     output, _ = start("-m", "pytest", "-q", "-p", "no:cacheprovider", "test_shop.py").communicate()
     assert "1 passed" in output

@@ -96,6 +96,7 @@ async def line_up(locks):
     return [(lock, await start(lock.open())) for lock in locks]
 
 
+@pytest.mark.sampled(cases=1)
 @each_crowd
 async def test_a_semaphore_waiter_gets_few_events(cluster, etcd, clients, order):
     async with crowd(cluster, etcd, clients) as everyone:
@@ -297,6 +298,7 @@ async def test_a_double_barrier_sends_no_read_only_transaction(cluster, etcd):
     assert cluster.received().rpcs["Txn"] == before
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("exit_by", ["leaving", "raising"])
 async def test_a_round_ends_at_once_although_each_carrier_goes_first(cluster, etcd, exit_by):
     inside, leaving = await fill(etcd, LARGE), []
