@@ -243,7 +243,7 @@ class TestHashing:
             put(store, b"news")
             steps += 1
         assert steps >= 3
-        assert hashing.result() == (expected, -1, 25_001, 25_001, None)
+        assert hashing.result() == (expected, -1, 25_001, 25_001, False)
 
     def test_a_compaction_during_the_hashing(self, store: Store) -> None:
         for _ in range(3):
