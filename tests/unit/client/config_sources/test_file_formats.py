@@ -1,7 +1,6 @@
 """YAML and JSON files give the same settings and errors as TOML files."""
 
 import json
-import sys
 import traceback
 from contextlib import suppress
 from pathlib import Path
@@ -15,6 +14,7 @@ from etcd_pinwheel import Client, Config, ConfigError
 from etcd_pinwheel.base.extras import install
 from etcd_pinwheel.client.config import resolve_config
 from tests.support.malformed import DEPTHS, as_bytes, mutated
+from tests.support.missing_libraries import outcome_without
 
 pytestmark = pytest.mark.usefixtures("no_variables")
 
@@ -172,11 +172,10 @@ def test_yaml_aliases_cannot_expand_without_limit(read):
     assert "when its aliases are expanded" in error_of(read, "etcd.yaml", "\n".join(lines))
 
 
-def test_yaml_without_its_library_names_the_extra(read, monkeypatch):
-    monkeypatch.setitem(sys.modules, "ruamel.yaml", None)
-    monkeypatch.delitem(sys.modules, "etcd_pinwheel.client.formats.yaml_file", raising=False)
-    error = error_of(read, "etcd.yaml", "timeout: 3")
-    assert error == f"etcd.yaml: YAML requires ruamel.yaml: {install('yaml')}"
+def test_yaml_without_its_library_names_the_extra(tmp_path):
+    (path := tmp_path / "etcd.yaml").write_text("timeout: 3")
+    error = outcome_without("ruamel.yaml", f"Client(config={str(path)!r})")
+    assert error == f"{path}: YAML requires ruamel.yaml: {install('yaml')}"
 
 
 @given(text=mutated(YAML, tokens=("null", "1: ", "? [a]\n", "!!set ", "!!binary ", "2027-01-01")))

@@ -1,6 +1,6 @@
 """Endpoint discovery from the member list and from SRV records."""
 
-import sys
+import re
 from collections.abc import Iterable
 from pathlib import Path
 from random import Random
@@ -30,6 +30,7 @@ from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import StatusResponse
 from etcd_pinwheel.protos.rpcs import MAINTENANCE_STATUS
 from tests.support.client.scripted import Runtime
+from tests.support.missing_libraries import outcome_without
 
 
 def member(*urls: str, name: str = "m", learner: bool = False) -> Member:
@@ -154,12 +155,11 @@ def test_invalid_settings_are_rejected(settings: dict[str, Any], field: str) -> 
     assert caught.value.field == field
 
 
-def test_without_dnspython_the_error_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "dns", None)
-    with pytest.raises(ConfigError, match=r"dnspython: .*pip install .*\[srv\]"):
-        Client(discovery_srv="example.com")
-    other = Client(discovery_srv="example.com", srv_resolver=lambda name: [])
-    assert repr(other) == "<Client health_aware over endpoints yet to be found>"
+def test_without_dnspython_the_error_says_what_to_install():
+    error = outcome_without("dns", "Client(discovery_srv='example.com')")
+    assert re.search(r"dnspython: .*pip install .*\[srv\]", error)
+    other = outcome_without("dns", "Client(discovery_srv='example.com', srv_resolver=lambda _: [])")
+    assert other == "<Client health_aware over endpoints yet to be found>"
 
 
 # The discovery flow, driven step by step
