@@ -11,14 +11,14 @@ $(1) --numprocesses $(WORKERS) -m "not timing$(if $(2), and $(2))"
 $(1) -m "timing$(if $(2), and $(2))"
 endef
 
-STAGES = gate-integration gate-oldest gate-smoke gate-windows
+STAGES = gate-integration gate-timing gate-oldest gate-smoke gate-windows
 AREAS = prove-client prove-releases prove-compat prove-frameworks prove-cli prove-console \
 	prove-server prove-mixed prove-kubernetes prove-consistency prove-simulation prove-properties \
 	prove-search prove-benchmarks prove-docs prove-packaging prove-types prove-latest \
 	prove-windows prove-macos
 
-.PHONY: test-all integration prove combinations soak windows-python $(STAGES) $(AREAS)
-$(STAGES) $(AREAS) soak windows-python: $(STAMP)
+.PHONY: test-all integration prove combinations soak compile-tests windows-python $(STAGES) $(AREAS)
+$(STAGES) $(AREAS) soak compile-tests windows-python: $(STAMP)
 
 test-all: test integration  ## all tests of the gate; needs etcd, Chromium and Wine
 
@@ -26,12 +26,17 @@ integration: $(STAGES)  ## only the part that test-all adds
 
 GATE_TESTS = tests/simulated tests/integration tests/interop/differential tests/promises \
 	tests/project
+
+# Collecting first compiles the tests and their imports once, instead of in all workers at once
+compile-tests:
+	$(BIN)/python -m pytest --collect-only $(GATE_TESTS) | tail -n 1
+
+gate-integration: etcds
+	$(PYTEST) --one-variant $(GATE_TESTS) --numprocesses $(WORKERS) -m "not timing and not slow"
+
 # Naming these files saves collecting all tests a second time
 TIMING_FILES = $(shell grep -rl --include='test_*.py' mark.timing $(GATE_TESTS))
-# Collecting first compiles the tests and their imports once, instead of in all workers at once
-gate-integration: etcds
-	$(BIN)/python -m pytest --collect-only $(GATE_TESTS) | tail -n 1
-	$(PYTEST) --one-variant $(GATE_TESTS) --numprocesses $(WORKERS) -m "not timing and not slow"
+gate-timing: etcds
 	$(PYTEST) --one-variant $(TIMING_FILES) -m "timing and not slow"
 
 gate-oldest: $(OLDEST)/.installed
