@@ -7,6 +7,7 @@ import pytest
 from etcd_pinwheel.testing import LocalMember, LocalMemberError
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.process
 @pytest.mark.parametrize("flag", ["--data-dir", "--wal-dir"])
 @pytest.mark.parametrize(("first", "second"), [("old", "new"), ("new", "old")])

@@ -104,6 +104,7 @@ def recorded_attempts(etcd):
     return attempts, releases
 
 
+@pytest.mark.sampled(cases=1)
 def test_jobs_are_taken_by_priority_and_then_in_order(pair):
     priorities = [3, 2, 2, 1, 3, 3, 2, 1, 2, 3]
     pair[0].call("put", "not due", priority=0, delay=3600)
@@ -114,6 +115,7 @@ def test_jobs_are_taken_by_priority_and_then_in_order(pair):
     assert list(map(int, taken)) == sorted(range(len(priorities)), key=priorities.__getitem__)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("state", ["backlog", "idle"])
 def test_racing_workers_make_each_attempt_once(both, direct, settle, state):
     expected = {}
@@ -169,6 +171,7 @@ def test_attempts_add_up_across_releases(pair, direct):
     assert attempt(take(second, "requeued")) == (job, 1)
 
 
+@pytest.mark.sampled(cases=1)
 def test_frozen_idle_workers_do_not_stop_the_other_release(pair, direct, settle):
     frozen, running = pair
     sleepers = [frozen.start("work") for _ in range(CLIENTS)]
@@ -208,6 +211,7 @@ def test_a_frozen_worker_holds_up_only_its_own_job(pair, direct, settle):
 # Semaphores
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("leaver", ["oldest", "newest"])
 def test_each_release_of_a_slot_admits_the_next_waiter(pair, direct, settle, leaver):
     slots, owners, calls = 2, [pair[index] for index in (0, 1, 0, 1, 1, 0)], []
@@ -259,6 +263,7 @@ def ordered(first, last):
     return sorted(names, key=lambda name: (name == f"{last} 2") - (name == f"{first} 1"))
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("order", list(double_barrier_orders()))
 @pytest.mark.usefixtures("both")
 def test_a_double_barrier_waits_for_the_last_of_either_release(processes, direct, settle, order):

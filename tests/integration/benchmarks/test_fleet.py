@@ -35,7 +35,7 @@ def test_requests_beyond_the_capacity_fail():
     assert outcome("round_robin", "restart").failed == 0
 
 
-@pytest.mark.sampled(cases=2)
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("failures", "seconds"), [([], 0), ([2] * 15, 0), ([90, 0, 3], 3), ([0] * 10 + [3], None)]
 )
@@ -66,7 +66,7 @@ def test_a_run_depends_only_on_its_seed():
     assert other.picks != outcome("health_aware", "restart").picks
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", BUILT_IN)
 def test_only_pinned_single_has_one_connection(policy):
     each = 1 if policy == "pinned_single" else SMALL.members

@@ -40,6 +40,7 @@ def etcd(etcd_member):
         yield client
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=["SIGINT", "SIGTERM"])
 def test_a_lock_is_released(start, etcd, number):
     with start("lock", "door") as holder:
@@ -77,6 +78,7 @@ def test_ctrl_c_stops_the_calling_shell_loop(etcd, etcd_member):
                 os.killpg(shell.pid, signal.SIGKILL)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("words", [("endpoint", "status"), ("doctor",)], ids=" ".join)
 def test_ctrl_c_does_not_wait_for_a_member_that_hangs(start, words):
     with socket.create_server(("127.0.0.1", 0)) as silent:

@@ -140,6 +140,7 @@ def unwrapped(target):
     return getattr(target, "_inner", target)
 
 
+@pytest.mark.sampled(cases=7)
 @pytest.mark.parametrize("kind", OBJECTS)
 @pytest.mark.filterwarnings("ignore:.* was never opened")
 def test_methods_accept_timedeltas(kind, connect, server):

@@ -84,6 +84,7 @@ def test_a_default_client_imports_no_optional_feature():
     assert {*FEATURES, "client.config_sources.file"}.isdisjoint(imported_by({}))
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("module", FEATURES)
 def test_a_configured_feature_is_imported_with_the_client(module):
     assert module in imported_by(FEATURES[module])

@@ -14,7 +14,7 @@ assert isinstance(etcd3.client(), etcd3.Etcd3Client)
 """
 
 
-@pytest.mark.sampled(cases=2)
+@pytest.mark.sampled(cases=1)
 @pytest.mark.process
 @pytest.mark.parametrize(
     ("path", "first_import"),

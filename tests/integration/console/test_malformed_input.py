@@ -102,6 +102,7 @@ def test_any_query(served, page, query):
     send(served, f"{page}?{urlencode({name: as_bytes(text) for name, text in query.items()})}")
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("option", ["most", "with", "leases", "release", "thing"])
 def test_a_huge_number_in_a_query(served, option):
     for page in PAGES:

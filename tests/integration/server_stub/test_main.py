@@ -116,6 +116,7 @@ def test_a_wrong_command_line_is_exit_code_2(flag: str, reason: str, tmp_path: P
     assert not (tmp_path / "data").exists()
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_the_server_serves_and_stops_cleanly(number: signal.Signals) -> None:
     with LocalMember() as member:
@@ -207,6 +208,7 @@ def test_a_directory_in_use_is_rejected(tmp_path: Path) -> None:
     assert "another process is using it" in output
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_ends_a_start_that_waits_for_a_quorum(
     tmp_path: Path, number: signal.Signals
@@ -245,6 +247,7 @@ def test_a_damaged_log_is_reported(tmp_path: Path) -> None:
     assert "Traceback" not in output
 
 
+@pytest.mark.slow
 def test_a_damaged_store_is_named_and_rebuilt_from_the_log(tmp_path: Path) -> None:
     with LocalMember(data_dir=tmp_path) as member:
         with grpc.insecure_channel(member.endpoint) as channel:

@@ -28,6 +28,7 @@ def test_a_member_generates_its_certificate_once(tmp_path: Path) -> None:
             assert etcd.get("k").value == b"v"
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("scheme", ["unix", "unixs"])
 def test_a_unix_socket(tmp_path: Path, scheme: str) -> None:
     url = f"{scheme}://{tmp_path}/etcd.sock"

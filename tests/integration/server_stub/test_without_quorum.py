@@ -51,7 +51,7 @@ def assert_alive_but_not_ready(member, metrics_url, **tls):
             etcd.put("k", "v")
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("scheme", ["http", "https"])
 def test_probes_without_a_quorum(tmp_path, scheme):
     with ExitStack() as stack:

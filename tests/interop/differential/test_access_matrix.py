@@ -85,6 +85,7 @@ def test_the_matrix_covers_every_rpc() -> None:
     assert EXPECTED.keys() == {rpc.name for rpc in rpcs.ALL}
 
 
+@pytest.mark.sampled(cases=16)
 @pytest.mark.parametrize("rpc", rpcs.ALL, ids=lambda rpc: rpc.name)
 def test_callers_are_rejected_as_by_etcd(secured: Pair, rpc: Rpc[Any, Any]) -> None:
     found, differing = [], []

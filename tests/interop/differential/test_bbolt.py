@@ -61,6 +61,7 @@ def test_bbolt_can_modify_the_written_file(bolt: Bolt, tmp_path: Path) -> None:
         bolt("check", tmp_path / "db")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("page_bytes", [4096, 16384])
 def test_files_written_by_bbolt_are_read(bolt: Bolt, tmp_path: Path, page_bytes: int) -> None:
     """Its pages are in no order, and some are free."""

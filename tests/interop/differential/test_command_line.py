@@ -55,6 +55,7 @@ GETS = [
 ]
 
 
+@pytest.mark.sampled(cases=15)
 @pytest.mark.parametrize("words", GETS)
 def test_get(fruit: Programs, words: str) -> None:
     fruit("get", *(word.strip("'") for word in words.split(" ") if word))
@@ -127,6 +128,7 @@ TRANSACTIONS = {
 }
 
 
+@pytest.mark.sampled(cases=3)
 @pytest.mark.parametrize("text", TRANSACTIONS.values(), ids=TRANSACTIONS)
 def test_txn_with_unusual_input(programs: Programs, text: str) -> None:
     programs("txn", stdin=text)

@@ -75,6 +75,7 @@ GETS = [
 ]
 
 
+@pytest.mark.sampled(cases=7)
 @pytest.mark.parametrize("words", GETS)
 def test_get(fruit: Ctl, words: str) -> None:
     fruit("get", *(word.strip("'") for word in words.split(" ") if word))
@@ -94,6 +95,7 @@ def test_put_and_del(fruit: Ctl) -> None:
     fruit("get", "--prefix", "")
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize(
     "script",
     [

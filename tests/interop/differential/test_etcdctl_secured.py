@@ -164,7 +164,7 @@ def secured(
         )
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.timeout(170)  # it starts more than a hundred processes
 def test_every_group_of_commands(secured: tuple[Ctl, tuple[str, ...]]) -> None:
     ctl, tls = secured

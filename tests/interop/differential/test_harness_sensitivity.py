@@ -175,7 +175,7 @@ def test_the_program_passes(pair: Pair) -> None:
     run(pair, PROGRAM)
 
 
-@pytest.mark.sampled(cases=8)
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("what", FAULTS)
 def test_a_changed_response_is_detected(pair: Pair, what: str) -> None:
     name, fault = FAULTS[what]

@@ -19,6 +19,7 @@ def compare(pair: Pair, what: str, found: list[Delta]) -> None:
         raise Disagreement(what, left)
 
 
+@pytest.mark.sampled(cases=5)
 @pytest.mark.parametrize(
     "path",
     [

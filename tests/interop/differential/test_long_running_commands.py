@@ -32,7 +32,7 @@ def leased(etcds: Pair) -> dict[Remote, str]:
     return {side: f"{lease:x}" for side, lease in zip(etcds.sides, granted, strict=True)}
 
 
-@pytest.mark.sampled(cases=2)
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("form", ["simple", "json", "fields"])
 def test_lease(programs: Programs, leased: dict[Remote, str], form: str) -> None:
     programs("lease", "grant", "100", "-w", form)
@@ -69,7 +69,7 @@ def written(programs: Programs) -> Programs:
     return programs
 
 
-@pytest.mark.sampled(cases=3)
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     "flags", ["", "--prev-kv", "-w fields --prev-kv", "-w json --prev-kv", "-w json", "--hex"]
 )

@@ -40,6 +40,7 @@ REFUSED_BY_ALARMS: list[tuple[Any, dict[str, Any]]] = [
 ]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("alarm", [NOSPACE, CORRUPT])
 def test_calls_during_an_alarm(pair: Pair, alarm: int) -> None:
     for lease in (1, 2):

@@ -145,6 +145,7 @@ def own(position: int) -> Callable[[Side], str]:
     return lambda side: side.id_of(side.cluster[position].peer_url)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(170)  # it starts eight servers and about a hundred commands
 def test_three_members(three: Sides) -> None:
     """A learner joins and is promoted, a voter is removed; and all refusals on the way."""

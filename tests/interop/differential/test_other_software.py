@@ -59,7 +59,7 @@ def adjacent_ports(count: int) -> int:
     raise AssertionError("no free ports")
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "members"), [((), 1), (("--cluster",), 3)])
 def test_pifpaf(programs: Path, options: tuple[str, ...], members: int) -> None:
     port = adjacent_ports(6)

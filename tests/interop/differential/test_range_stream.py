@@ -78,7 +78,7 @@ def test_random_ranges(pair: Pair) -> None:
     check()
 
 
-@pytest.mark.sampled(cases=2)
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("limit", [0, 1, 10, 11, 39])
 def test_large_values_in_chunks(living_pair: Callable[[], Pair], limit: int) -> None:
     pair = living_pair()

@@ -268,6 +268,7 @@ def _name(value: Any) -> str:
     return value if isinstance(value, str) else repr(value)[:60]
 
 
+@pytest.mark.sampled(cases=68)
 @pytest.mark.parametrize(
     ("rpc", "request_fields"),
     [(rpc, fields) for rpc, cases in CASES.items() if rpc not in READS for fields in cases],

@@ -201,6 +201,7 @@ def test_filters_and_several_changes_in_one_revision(pair: Pair, open_watch: Ope
     watch.end()
 
 
+@pytest.mark.sampled(cases=4)
 @pytest.mark.parametrize(
     ("key", "range_end"),
     [

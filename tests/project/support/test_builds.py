@@ -40,7 +40,7 @@ def test_unavailable(unavailable): pass
 """
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [0, 2])
 def test_needed_fixtures_are_built_once_before_the_first_test(workers, pytester, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))

@@ -82,7 +82,7 @@ def test_seeds_draw_every_kind_of_fault_and_recipe():
     assert {len(plan.faults) for plan in plans} == {1, 2, 3}
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "variant"), [(5000053, "freeze"), (5000116, "restart"), (5000108, "slow")]
 )
@@ -108,7 +108,7 @@ def full_store_plan(variant="quota", *, is_blocking=False):
     return Plan(0, size=1, apps=apps, faults=(PlannedFault("full_store", 2, 10, variant=variant),))
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize(("variant", "is_blocking"), [("quota", False), ("in_flight", True)])
 def test_a_full_store_rejects_writes_and_breaks_no_rule(variant, is_blocking):
     record = run(full_store_plan(variant, is_blocking=is_blocking))
@@ -118,7 +118,7 @@ def test_a_full_store_rejects_writes_and_breaks_no_rule(variant, is_blocking):
     assert all(record.apps[app].runs for app in record.plan.apps)
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [

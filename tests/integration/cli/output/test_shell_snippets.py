@@ -41,6 +41,7 @@ def test_words(tmp_path):
     printed_by("sh", script, tmp_path)  # may lack $'...', but must execute nothing
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("other", ["$(touch ran)`touch ran`", UNTRUSTED])
 def test_member_add(other, pinwheel, tmp_path):
     new, url = 'd"$HOME', "http://127.0.0.1:1"

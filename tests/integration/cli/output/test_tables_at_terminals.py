@@ -39,7 +39,7 @@ def at_a_terminal(columns, *command):
     return shown.decode().splitlines()
 
 
-@pytest.mark.sampled(cases=2)
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("columns", "version", "is_turned"),
     [(80, "3.7", True), (0, "3.7", False), (80, "3.6", False), (80, "3.5", False)],

@@ -36,6 +36,7 @@ def name_of(number):
     return getattr(number, "name", None)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("number", [SIGTERM, SIGHUP, SIGQUIT], ids=name_of)
 def test_a_signal_stops_the_children_of_a_script(scripts, number):
     holder = scripts.start(BACKUP)
@@ -153,6 +154,7 @@ def test_a_lost_lock_kills_a_child_that_ignores_sigterm(scripts):
     assert scripts.finish(holder, child) == 128 + SIGTERM
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("code", [0, 3])
 def test_ctrl_c_stops_the_background_child_of_a_script_that_then_fails(scripts, code):
     holder = scripts.start(f"""trap 'exit {code}' INT; sh -c "$work" child & wait""")
@@ -205,6 +207,7 @@ def test_a_daemon_outlives_a_successful_command_that_survived_ctrl_c(scripts):
     assert not scripts.is_locked()
 
 
+@pytest.mark.sampled(cases=1)
 @needs_supervisor
 @pytest.mark.parametrize("kill", [os.kill, os.killpg], ids=["process", "group"])
 def test_the_tree_ends_if_pinwheel_is_killed(scripts, kill):
@@ -233,6 +236,7 @@ def test_orphans_do_not_remain_as_zombies(scripts):
     eventually(lambda: len(supervisor.children()) == 1)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("kill", ["kill $PPID", "sh -c 'kill $0' $PPID"])
 def test_a_script_can_signal_pinwheel_as_its_parent(scripts, kill):
     holder = scripts.start(f'sh -c "$work" child & read _ < gate; {kill}; wait')
@@ -241,6 +245,7 @@ def test_a_script_can_signal_pinwheel_as_its_parent(scripts, kill):
     assert scripts.finish(holder, child) == 128 + SIGTERM
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("program", [(PINWHEEL,), FROZEN], ids=["supervised", "frozen"])
 def test_only_the_commands_processes_are_signaled(scripts, program):
     """The bystander is a child of pinwheel in its process group, like a ``cluster`` member."""
@@ -260,6 +265,7 @@ def test_nohup_protects_pinwheel_and_its_command(scripts):
     assert scripts.finish(holder) == 7
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("script", "number", "is_done"),
     [
@@ -291,6 +297,7 @@ def test_once_does_not_restart_after_sigterm_and_a_lost_lock(scripts):
     assert scripts.finish(holder) == 128 + SIGTERM
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("words", "prefix", "number"),
     [
@@ -309,6 +316,7 @@ def test_a_signal_withdraws_a_waiting_claim(scripts, words, prefix, number):
         assert len(scripts.etcd.get_prefix(prefix)) == 1
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("words", "number"),
     [(["lock", "job"], SIGQUIT), (["elect", "job", "me"], SIGHUP)],

@@ -17,6 +17,7 @@ from tests.support.waiting import eventually
 UNREACHABLE = "http://127.0.0.1:1"
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.process
 @pytest.mark.parametrize(("number", "code"), [("SIGINT", -signal.SIGINT), ("SIGTERM", 143)])
 def test_a_signal_stops_the_console_while_a_page_is_open(etcd_member, tmp_path, number, code):

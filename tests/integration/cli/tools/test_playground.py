@@ -44,6 +44,7 @@ def test_a_script_injects_faults(server_kind):
     assert sorted(each["role"] for each in healed) == ["follower", "follower", "leader"]
 
 
+@pytest.mark.slow
 def test_json_output_has_no_notices():
     command = [*COMMAND, "--size", "1"]
     ended = subprocess.run(command, input="learner\n", capture_output=True, text=True, timeout=60)
@@ -63,6 +64,7 @@ def test_a_failed_command_stops_the_script():
     assert "kill m7: unknown member 'm7'" in ended.stderr
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("ports", "message"),
     [

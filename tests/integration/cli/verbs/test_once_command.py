@@ -61,6 +61,7 @@ def test_once_waits_for_etcd(pinwheel, etcd_member):
         assert waiting.returncode == 0
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.process
 @pytest.mark.parametrize("alarm", ["NOSPACE", "CORRUPT"])
 def test_once_names_an_alarm_and_waits_for_its_end(etcd_member, alarm):

@@ -55,6 +55,7 @@ def backup(own_server, server_kind, tmp_path):
     return Backup(own_server, server_kind, tmp_path / "backup.db")
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("restore", RESTORES)
 def test_released_claims_are_deleted_and_held_ones_are_checked(
     own_server, connect, backup, restore

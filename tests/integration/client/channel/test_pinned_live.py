@@ -141,6 +141,7 @@ def background() -> list[threading.Thread]:
     ]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("policy", "count"), [("pinned_multi", 3), ("pinned_single", 1)])
 def test_switching_and_closing_leak_no_sockets(
     policy: str, count: int, cluster: LocalCluster, connect: Connect

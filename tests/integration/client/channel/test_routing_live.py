@@ -51,6 +51,7 @@ def known_leader(client):
     return next((url for url, view in client.endpoints.items() if view.status.leader), None)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("user", [None, "app"])
 def test_no_write_fails_after_the_leader_is_killed(connect, user):
     with LocalCluster(QUICK, "--bcrypt-cost=4", binary=ETCD) as cluster:

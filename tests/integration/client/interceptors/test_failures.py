@@ -301,6 +301,7 @@ def test_per_endpoint_tls_uses_its_server_name_and_certificate(
     assert of_all.get("k").value == b"v"
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("wrong", ["name", "authority", "no certificate", "no TLS"])
 def test_a_tls_mismatch_is_reported(
     wrong: str, tls_member: LocalMember, authority: Signed, tmp_path: Path, connect: Connect

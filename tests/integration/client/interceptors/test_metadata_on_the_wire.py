@@ -56,7 +56,7 @@ def test_all_three_sources_arrive(connect, recorder):
     assert recorder.of(rpcs.MAINTENANCE_SNAPSHOT) == [with_view]
 
 
-@pytest.mark.sampled(cases=2)
+@pytest.mark.sampled(cases=1)
 def test_each_request_can_have_another_value(connect, recorder):
     etcd = connect([recorder.url], balancer="round_robin")
     ids = [f"{number:0100}" for number in range(200)]  # more than HPACK's table holds

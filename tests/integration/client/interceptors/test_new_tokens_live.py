@@ -66,6 +66,7 @@ ROOTS_CALLS: dict[str, Callable[[Any], Any]] = {
 }
 
 
+@pytest.mark.sampled(cases=4)
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 @pytest.mark.parametrize("name", [*FIRST_CALLS, *ROOTS_CALLS])
 def test_the_first_call_succeeds_with_a_new_token(

@@ -58,6 +58,7 @@ def wait_for_probes(client):
         eventually(lambda url=url, last=last: client.endpoints[url].health is not last)
 
 
+@pytest.mark.sampled(cases=1)
 def test_probes_carry_the_token(
     fronts: dict[str, GuardedStatus], connect: Connect, for_root_alone: bool
 ) -> None:
@@ -73,6 +74,7 @@ def test_probes_carry_the_token(
         assert watch.next_event(10.0).value == b"here"
 
 
+@pytest.mark.sampled(cases=1)
 def test_an_expired_token_takes_no_endpoint_out_of_rotation(
     etcd: Secured, fronts: dict[str, GuardedStatus], connect: Connect
 ) -> None:

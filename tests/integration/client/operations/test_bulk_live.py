@@ -89,6 +89,7 @@ def limited_servers():
         )
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("retry", ["safe", "exactly_once"])
 def test_lower_server_limits(limited_servers, server_kind, connect, retry):
     etcd = connect(

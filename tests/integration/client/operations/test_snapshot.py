@@ -126,6 +126,7 @@ def test_invalid_paths_raise_invalid_argument(etcd: Any, tmp_path: Path) -> None
     assert os.listdir(tmp_path) == ["taken"]
 
 
+@pytest.mark.sampled(cases=2)
 def test_a_rejection_before_the_first_byte_is_retried(
     forge: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

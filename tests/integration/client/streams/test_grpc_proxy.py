@@ -124,6 +124,7 @@ def test_an_applied_write_with_an_oversized_response_is_not_rejected(root, conne
     assert root.count("a/", prefix=True) == 0
 
 
+@pytest.mark.sampled(cases=1)
 @since("3.7")
 @pytest.mark.parametrize("ttl", [2, 7], ids=["no response", "a response with the remaining TTL"])
 def test_a_lease_that_the_proxy_cannot_renew_names_the_cause(connect, caplog, ttl):

@@ -61,6 +61,7 @@ each_example = pytest.mark.parametrize(
 )
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.process
 @each_example
 def test_sigterm_releases_everything_at_once(
@@ -73,6 +74,7 @@ def test_sigterm_releases_everything_at_once(
     assert direct.count("", prefix=True) == 0
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.process
 @each_example
 def test_sigterm_ends_a_program_whose_etcd_is_unresponsive(example: str, proxy: FaultProxy) -> None:

@@ -337,6 +337,7 @@ def test_closing_waits_for_a_stream_thread_that_is_ending(server, monkeypatch):
     assert [thread.is_alive() for thread in ending] == [False]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("waiting", ["for _ in watch: pass", "watch.next_event()"])
 def test_ctrl_c_interrupts_a_blocking_watch(server: LocalMember, waiting: str) -> None:
     """#47, #437: Ctrl-C did not interrupt a watch."""

@@ -187,6 +187,7 @@ def test_a_lease_that_the_client_holds_can_be_revoked(settings):
     assert at_shutdown(settings, {"revoke": "etcd.leases.revoke(7)", **LEAVE}, before) == {}
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-8-sig"])
 def test_a_password_file_is_read(settings, tmp_path, encoding):
     (path := tmp_path / "password").write_text(settings.pop("password"), encoding)

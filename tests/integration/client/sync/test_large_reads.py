@@ -24,6 +24,7 @@ def filled(request, server):
         yield etcd
 
 
+@pytest.mark.sampled(cases=1)
 def test_pages_are_those_of_plain_requests(filled):
     async def read_async():
         async with AsyncClient(config=filled.config) as etcd:
@@ -34,6 +35,7 @@ def test_pages_are_those_of_plain_requests(filled):
     assert asyncio.run(read_async()) == expected
 
 
+@pytest.mark.sampled(cases=1)
 def test_leaving_the_loop_ends_the_stream(filled):
     for page in filled.pages("k/", prefix=True):
         if page.count < len(KEYS):
@@ -41,6 +43,7 @@ def test_leaving_the_loop_ends_the_stream(filled):
     assert not any(serves_stream(filled, url) for url in filled.endpoints)
 
 
+@pytest.mark.sampled(cases=1)
 def test_each_thread_gets_its_own_key(filled):
     with ThreadPoolExecutor(16) as threads:
         found = list(threads.map(filled.namespace("k/").get, [key[2:] for key in KEYS[:1000]]))
@@ -48,6 +51,7 @@ def test_each_thread_gets_its_own_key(filled):
     assert {kv.revision for kv in found} == {filled.get(KEYS[0]).revision}
 
 
+@pytest.mark.sampled(cases=1)
 def test_time_limits_lose_no_buffered_event(filled, on_alarm):
     seed = random.randrange(2**32)
     print("seed", seed)

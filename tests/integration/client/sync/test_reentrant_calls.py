@@ -413,6 +413,7 @@ def test_a_method_may_be_called_without_a_python_frame(server: LocalMember) -> N
         assert client.get("at") is not None
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("use", ["used", "unused"])
 def test_calls_work_while_python_exits(server: LocalMember, use: str) -> None:
     assert run(AT_EXIT, server.endpoint, use) == "True\n"

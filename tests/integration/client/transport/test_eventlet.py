@@ -106,6 +106,7 @@ except InvalidArgument as error:
 """
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("part", ["thread", "select"])
 def test_partly_monkey_patched_threads_are_detected(part: str) -> None:
     output = run_with_restart(IN_PART.format(part=part), None)
@@ -127,6 +128,7 @@ for work in (lambda: client.get("k"), lambda: Client("127.0.0.1:1")):
 """
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("module", "patch", "call"),
     [("gevent", "monkey", ".patch_all"), ("eventlet", "monkey_patch", "")],

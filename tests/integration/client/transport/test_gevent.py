@@ -41,6 +41,7 @@ def run(endpoint: str, how: str, transport: str) -> str:
     return done.stdout
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("how", "transport"), [("init", "grpcio"), ("", "http2")])
 def test_greenlets_share_a_client(server: LocalMember, how: str, transport: str) -> None:
     assert run(server.endpoint, how, transport) == f"{[b'b'] * 5} b'b'\n"

@@ -52,6 +52,7 @@ def behind_small_tables(request: pytest.FixtureRequest, server: LocalMember) -> 
         ports.release()
 
 
+@pytest.mark.sampled(cases=1)
 def test_calls_and_streams_pass(behind_small_tables: str, connect: Callable[..., Any]) -> None:
     client = connect([behind_small_tables], timeout=WAIT_SECONDS)
     with client.watch("k") as watch:

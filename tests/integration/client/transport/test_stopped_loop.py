@@ -48,6 +48,7 @@ async def put_after(etcd, iterations):
     return (await etcd.get(f"after/{iterations}")).version
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("end", "transport", "tls"),
     [("kill", "http2", False), ("stop", "http2", True), ("kill", "grpcio", False)],

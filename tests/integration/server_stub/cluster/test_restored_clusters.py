@@ -75,7 +75,7 @@ def _restore(file: Path, name: str, data_dir: Path, cluster: str, peer_url: str)
     subprocess.run(command, check=True, capture_output=True, timeout=60)
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("save", "names"),
     [(by_client, "abc"), (by_etcdctl, "a")],

@@ -82,6 +82,7 @@ def cluster_id_of(cluster: LocalCluster, member: LocalMember) -> int:
     return found.id
 
 
+@pytest.mark.slow
 def test_a_removed_member_stops_and_cannot_rejoin(cluster: LocalCluster) -> None:
     """Whether it knows from its log or from the others, and also with an empty directory."""
     removed, offline = process(cluster[1]), process(cluster[2])
@@ -113,6 +114,7 @@ def test_a_member_that_was_not_added_is_rejected(cluster: LocalCluster) -> None:
         assert "cannot fetch cluster info" in refusal(newcomer), "there is no other member to ask"
 
 
+@pytest.mark.slow
 def test_contradictory_initial_clusters_are_rejected() -> None:
     with ExitStack() as closing:
         member = LocalMember(name="a")

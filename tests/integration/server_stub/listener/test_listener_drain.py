@@ -168,6 +168,7 @@ async def test_host_names_and_no_host() -> None:
         await front.listen("no-such-host.invalid", 0)
 
 
+@pytest.mark.sampled(cases=5)
 @pytest.mark.parametrize("turns", range(5))
 @pytest.mark.parametrize("end", ["close", "abort"])
 async def test_connections_accepted_during_the_shutdown_are_closed(

@@ -24,6 +24,7 @@ SAID = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.process
 @pytest.mark.timeout(180)
 def test_the_demo_runs() -> None:

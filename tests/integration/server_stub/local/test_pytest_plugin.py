@@ -90,7 +90,7 @@ def test_a_client_of_the_member_or_of_the_cluster(pytester: pytest.Pytester) -> 
     pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=3)
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "mark"), COMBINATIONS)
 def test_the_async_client_connects_with_tls_and_is_closed(pytester, run_pytest, options, mark):
     pytester.makepyfile(
@@ -147,6 +147,7 @@ def test_a_session_shares_its_members(pytester: pytest.Pytester) -> None:
     pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=2)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("package", ["client", "server_stub.local", "server_stub.simulation"])
 def test_the_plugin_imports_nothing_until_it_is_used(package):
     heavy = "{'anyio', 'asyncio', 'google.protobuf', 'grpc', 'lmdb', 'pytest_asyncio', 'ssl'}"

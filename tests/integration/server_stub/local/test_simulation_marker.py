@@ -14,7 +14,7 @@ def collected(result):
     return [line.partition("::")[2] for line in result.outlines if "::" in line]
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "mark"), COMBINATIONS)
 def test_with_an_async_plugin_only_marked_tests_are_simulated(pytester, run_pytest, options, mark):
     pytester.makepyfile(

@@ -161,6 +161,7 @@ async def test_unknown_members_are_limited(new_member):
     assert [status for status, _ in found] == [204, 204, 503, 204]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("seed", range(3))
 async def test_a_member_survives_damaged_requests(new_member, seed, caplog):
     a, rng = await new_member(A, limits=PeerLimits(rejection_delay_seconds=0)), random.Random(seed)

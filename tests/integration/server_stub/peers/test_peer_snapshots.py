@@ -130,6 +130,7 @@ async def test_a_snapshot_that_cannot_be_sent_or_stored(pair, database):
     assert a.receiver.statuses == [(B, False), (C, False), (B, False), (B, False)]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("fault", ["cut", "stall", "shrink", "change"])
 async def test_an_interrupted_transfer(new_member, proxy, database, monkeypatch, fault):
     limits = replace(QUICK, stalled_seconds=4)  # also applies to the transfer that must succeed

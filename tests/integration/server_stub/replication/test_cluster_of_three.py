@@ -52,6 +52,7 @@ async def test_many_writers_at_once(cluster: ServedCluster) -> None:
     await cluster.converged()
 
 
+@pytest.mark.sampled(cases=6)
 @pytest.mark.etcd_simulation("--election-timeout=5000", seeds=12)
 async def test_initial_members_elect_a_leader_without_a_timeout(cluster: ServedCluster) -> None:
     assert {served.member.raft.term for served in cluster.all} == {2}
@@ -134,6 +135,7 @@ async def watched(stream: Stream, count: int) -> list[tuple[bytes, int]]:
     return told
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("is_restarted", [True, False])
 @pytest.mark.etcd_simulation(*SHORT_LOG)
 async def test_a_member_that_was_down_for_long_gets_a_snapshot(
@@ -193,6 +195,7 @@ STEPS: list[tuple[type, str]] = [
 ]
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize(("owner", "step"), STEPS, ids=[step for _, step in STEPS])
 @pytest.mark.parametrize("is_done", [False, True], ids=["before", "after"])
 @pytest.mark.etcd_simulation(*SHORT_LOG)

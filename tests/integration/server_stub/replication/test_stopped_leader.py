@@ -28,6 +28,7 @@ def others_of(cluster: LocalCluster, member: object) -> list[str]:
     return [each.endpoint for each in cluster if each is not member]
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("round_number", range(3))
 def test_a_resumed_leader_serves_no_stale_reads(cluster: LocalCluster, round_number: int) -> None:
     """The read is waiting in its socket when it wakes up."""

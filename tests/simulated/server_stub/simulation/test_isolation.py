@@ -19,7 +19,7 @@ from tests.support import determinism, threaded_determinism
 pytestmark = pytest.mark.usefixtures("default_transport")
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("count", [2, pytest.param(200, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("program", [determinism, threaded_determinism], ids=["tasks", "threads"])

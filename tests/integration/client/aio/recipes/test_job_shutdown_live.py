@@ -90,6 +90,7 @@ def test_a_job_that_always_closes_its_client_fails_in_the_end(server, connect, d
     assert queue.failed.count() == 1
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.release_independent
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=["SIGINT", "SIGTERM"])
 @pytest.mark.parametrize("source", [BLOCKING_WORKER, ASYNCIO_WORKER], ids=["blocking", "asyncio"])

@@ -401,6 +401,7 @@ def test_a_wiped_source_does_not_erase_the_copy(
         assert mirrored_contents(copy) == {"y": "19"}
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("is_compacted", [False, True])
 def test_a_source_that_was_replaced_while_the_destination_was_down(
     own_server: LocalMember,

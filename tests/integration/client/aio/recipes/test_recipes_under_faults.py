@@ -236,6 +236,7 @@ def test_addresses_registered_by_other_clients_are_parsed(etcd: Any, direct: Cli
         assert web.pick().address == WEB
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("clients", [1, 2])
 def test_sigterm_with_asyncio(clients: int, server: LocalMember, direct: Client) -> None:
     program = f"""

@@ -244,6 +244,7 @@ def test_a_rejected_registration_raises(etcd: Any) -> None:
     assert issubclass(PermissionDenied, Exception)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("way", ["with", "signal"])
 def test_sigterm_deregisters_the_instance(way: str, server: LocalMember, direct: Client) -> None:
     """go-chassis/go-chassis#710, apache/dubbo#2514: callers have time to notice."""

@@ -133,7 +133,7 @@ async def connections(ports, count):
     await eventually_async(lambda: len(sockets_to(ports)) == count)
 
 
-@pytest.mark.sampled(cases=2)
+@pytest.mark.sampled(cases=1)
 @both_apis
 @pytest.mark.scaled
 async def test_a_change_opens_or_closes_only_that_connection(is_async, serve):
