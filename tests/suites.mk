@@ -1,7 +1,7 @@
 # The stages of the gate and the areas of `make prove`. The Makefile includes this file.
 
 # Tests of real processes spend most of their time waiting, so there are more workers than cores
-WORKERS ?= 6
+WORKERS ?= 5
 PYTEST = $(BIN)/python -m pytest $(PYTEST_OPTIONS)
 WINE = $(BIN)/python -m tests.support.wine
 
@@ -92,7 +92,8 @@ prove-console: etcds  ## the console, in a browser too
 
 SERVER_TESTS = tests/integration/server_stub tests/interop/differential tests/proofs/differential \
 	tests/interop/test_etcd3aio.py tests/promises/test_cluster_upgrade.py \
-	tests/promises/test_legacy_apply_rules.py tests/promises/test_stored_promotion.py
+	tests/promises/test_legacy_apply_rules.py tests/promises/test_lock_across_releases.py \
+	tests/promises/test_stored_promotion.py
 prove-server: etcds  ## the bundled server under faults, and versus etcd
 	$(call two_passes,$(PYTEST) $(SERVER_TESTS))
 

@@ -52,6 +52,7 @@ def texts(view):
     return [each["what"]["text"] for each in view["findings"]]
 
 
+@pytest.mark.slow
 def test_the_overview_follows_a_failing_cluster():
     """One member hangs and another is killed, seen by a running console and by a new one.
 

@@ -28,7 +28,7 @@ def test_the_benchmark_runs_every_file():
     assert sorted(f"fleet-{name}" for name in overload.SCENARIOS) == FLEETS
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=4)
 @pytest.mark.parametrize("via", [Via.DIRECT, Via.LOAD_BALANCER])
 @pytest.mark.parametrize("name", NAMES)
 def test_the_default_policy_meets_the_thresholds(name, via, tmp_path):

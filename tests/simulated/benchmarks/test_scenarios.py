@@ -31,7 +31,7 @@ def serving(outcome, start, end):
     return {call.member for call in outcome.calls() if not call.error and start < call.ended < end}
 
 
-@pytest.mark.sampled(cases=2)
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("ratio", "puts"), [(0, 0), (0.2, 12), (1, 60)])
 def test_the_workload_sets_the_requests(ratio, puts, monkeypatch):
     sizes, real_put = set(), AsyncClient.put

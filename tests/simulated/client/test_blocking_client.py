@@ -99,6 +99,7 @@ def leader_task(etcd):
 USES = watch, lease, lock, cache, registration, bulk, snapshot, job, settings, leader, leader_task
 
 
+@pytest.mark.sampled(cases=5)
 @pytest.mark.etcd_simulation(seeds=scaled(1, 20), size=1)
 @pytest.mark.parametrize("use", USES)
 def test_what_is_opened_during_close_ends_promptly_and_leaves_nothing(etcd_cluster, use):

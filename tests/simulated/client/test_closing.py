@@ -48,6 +48,7 @@ async def test_closing_ends_a_call_that_is_backing_off(cluster, connect, policy)
         await asyncio.wait_for(get, PROMPT)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("fsync_seconds", [0, 1.5], ids=["before the new watch", "after it"])
 async def test_closing_wakes_a_holder_whose_watch_is_being_replaced(cluster, etcd, fsync_seconds):
     lock = await etcd.lock("door", ttl=60).open()

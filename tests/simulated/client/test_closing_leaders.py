@@ -73,6 +73,7 @@ async def test_the_asyncio_client_waits_within_its_timeout(
     await leading
 
 
+@pytest.mark.sampled(cases=6)
 @each_recipe
 @each_cleanup
 def test_the_blocking_client_waits_within_its_timeout(

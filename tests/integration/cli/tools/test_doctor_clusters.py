@@ -33,6 +33,7 @@ def doctor(capfd, monkeypatch):
     return run_doctor
 
 
+@pytest.mark.slow
 def test_a_cluster_that_loses_a_member(doctor, server_kind):
     with LocalCluster(STABLE_LEADER, binary=BINARIES[server_kind], processes=True) as cluster:
         leader = cluster.wait_for_leader()

@@ -59,6 +59,7 @@ def carrier(cluster: LocalCluster, client: Any) -> AnyMember:
     return found[0]
 
 
+@pytest.mark.slow
 def test_the_queue_stays_the_same_when_a_member_dies(
     cluster: LocalCluster, connect: Connect, election: str
 ) -> None:

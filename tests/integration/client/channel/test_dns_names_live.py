@@ -31,6 +31,7 @@ def has_namespaces() -> bool:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not has_namespaces(), reason="a private hosts file needs root and unshare")
 def test_a_dns_name_fails_over_to_another_member(api: str, tmp_path: Path) -> None:
     hosts = tmp_path / "hosts"

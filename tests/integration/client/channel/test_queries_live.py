@@ -114,6 +114,7 @@ def test_queries_with_a_client_certificate_succeed(server_kind, tmp_path, name, 
         assert not WARNING.findall(member.output)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server_kind", ["etcd"])
 def test_quorum_reads_pass_through_etcds_grpc_proxy(server_kind, tmp_path):
     with secured() as server, grpc_proxy(server.endpoints[0], tmp_path) as proxy:

@@ -45,6 +45,7 @@ def an_hour(monkeypatch: pytest.MonkeyPatch) -> float:
     return 3600.0
 
 
+@pytest.mark.slow
 def test_a_call_connects_to_a_recovered_member(
     own_server: LocalMember, connect: Connect, an_hour: float
 ) -> None:

@@ -39,6 +39,7 @@ def keys_of(watch: Any, count: int) -> list[str]:
     return [watch.next_event(timeout=WAIT_SECONDS).key.decode() for _ in range(count)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", POLICIES)
 def test_all_members_forget_the_token(three: Secured, connect: Connect, policy: str) -> None:
     alice = connect(three.endpoints, balancer=policy, timeout=WAIT_SECONDS, **ALICE)
@@ -111,6 +112,7 @@ def test_the_leader_dies_with_a_watch_open(connect: Connect, server_kind: str, p
             assert list(dict.fromkeys(seen)) == ["a/0", "a/1", "a/2", "a/3"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 def test_a_login_rejected_by_a_learner_moves_to_another_member(
     connect: Connect, server_kind: str, policy: str

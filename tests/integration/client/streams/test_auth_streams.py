@@ -120,6 +120,7 @@ def test_a_snapshot_needs_the_root_role(guarded: Secured, alice: Any, tmp_path: 
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.slow
 def test_tokens_that_expire(connect: Connect, server_kind: str, tmp_path: Path) -> None:
     """python-etcd3's 580 and 1315: after five minutes (here: seconds) every call fails."""
     with secured("--auth-token-ttl", str(TOKEN_TTL), server_kind=server_kind) as etcd:

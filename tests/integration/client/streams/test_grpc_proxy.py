@@ -59,7 +59,7 @@ def connect(address, stack):
     return connect
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("key", "prefix"),
     [("a/", True), ("a/k", False), ("only", False)],
@@ -74,6 +74,7 @@ def test_a_slow_consumer_gets_every_event(etcd, root, connect, key, prefix):
         assert [watch.next_event(WAIT_SECONDS).kv.mod_revision for _ in revisions] == revisions
 
 
+@pytest.mark.slow
 def test_a_reconnected_cache_has_no_stale_values(root, address, connect, stack):
     link = stack.enter_context(FaultProxy(address))
     stack.enter_context(connect().mirror("a/"))

@@ -19,6 +19,7 @@ ROUND_TRIP_SECONDS = 0.3
 """One stream would take longer than the TTL to renew every lease."""
 
 
+@pytest.mark.slow
 def test_leases_behind_a_distant_follower_survive_a_broken_connection(
     server_kind: str, connect: Callable[..., Any]
 ) -> None:

@@ -39,6 +39,7 @@ def test_each_resumed_watch_gets_its_own_events(proxy, connect, direct):
     assert watches[KEYS[-1]]._watcher.watch_id > FIRST_ASSIGNED_ID, "they were pipelined"
 
 
+@pytest.mark.slow
 def test_rejected_watches_end_and_the_others_resume_with_a_new_token(server_kind, connect):
     keys = [f"{'az'[number % 3 == 0]}/{number}" for number in range(30)]
     with (

@@ -230,6 +230,7 @@ def test_progress_on_request(etcd: Any, server_kind: str) -> None:
             other.next_batch(SHORT)
 
 
+@pytest.mark.slow
 def test_progress_comes_once_all_watches_have_caught_up(etcd: Any, direct: Client) -> None:
     """The server drops the request while any watch of the stream is behind."""
     others = [put(f"other/{number}", "x") for number in range(100)]

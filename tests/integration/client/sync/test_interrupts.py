@@ -114,7 +114,7 @@ EXITS = """
 """
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.process
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
 def test_an_interrupted_program_exits_immediately(server: LocalMember, name: str) -> None:

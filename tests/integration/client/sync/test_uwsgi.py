@@ -112,6 +112,7 @@ def test_workers_get_their_own_responses(server: LocalMember, tmp_path: Path) ->
         assert list(answers) == [f"{number}" for number in range(16)]
 
 
+@pytest.mark.slow
 @pytest.mark.process
 def test_it_warns_only_if_threads_are_disabled(server: LocalMember, tmp_path: Path) -> None:
     with serving(HOLDS_A_LEASE, server, tmp_path):

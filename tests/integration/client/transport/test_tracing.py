@@ -123,6 +123,7 @@ def application(environ, start_response):
 """
 
 
+@pytest.mark.slow
 @not_applicable(not hasattr(os, "fork"), "no fork here")
 @pytest.mark.parametrize("tracing", SWITCH_ON)
 def test_gunicorn_forks_workers_while_a_client_is_in_use(

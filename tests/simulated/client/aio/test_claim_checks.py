@@ -48,6 +48,7 @@ async def test_a_claim_that_cannot_be_read_is_lost_after_one_ttl(connect):
             await etcd.election("e").campaign(lease=lease).open()
 
 
+@pytest.mark.sampled(cases=1)
 @simulated(size=3)
 async def test_a_hung_member_costs_no_lock(cluster, connect, policy):
     async with connect(balancer=policy).lock("door", ttl=TTL) as lock:

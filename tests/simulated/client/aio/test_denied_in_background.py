@@ -31,6 +31,7 @@ async def revoke(cluster, connect):
     await cluster[0].start()
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize(("recipe", "event", "text"), RECIPES.values(), ids=RECIPES)
 async def test_a_background_task_logs_what_it_needs(cluster, connect, logged, recipe, event, text):
     await enable_auth(cluster)

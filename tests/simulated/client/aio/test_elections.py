@@ -119,6 +119,7 @@ async def test_candidates_keep_their_order_when_the_server_restarts(cluster, etc
         await expect(observer, "b", None)
 
 
+@pytest.mark.sampled(cases=1)
 @simulated(size=3)
 async def test_candidates_keep_their_order_when_members_are_killed(cluster, connect, policy):
     one, other, third = (connect(balancer=policy, timeout=40) for _ in range(3))
@@ -141,6 +142,7 @@ async def test_candidates_keep_their_order_when_members_are_killed(cluster, conn
     assert await one.count("job/", prefix=True) == 0
 
 
+@pytest.mark.sampled(cases=1)
 @simulated(size=3)
 async def test_a_campaign_succeeds_if_a_member_is_killed_during_it(cluster, connect, policy):
     candidate, watcher = (connect(balancer=policy, timeout=40) for _ in range(2))

@@ -67,6 +67,7 @@ async def test_a_function_that_ends_gives_way_to_the_next_candidate(cluster, con
         assert task.last_error == ""
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("work", [lambda _: 1 / 0, lambda _: None, lambda own: own.resign()])
 async def test_the_backoff_grows_while_the_function_keeps_ending(etcd, work):
     starts = []

@@ -60,6 +60,7 @@ async def failed_share(cluster, host, fault, member):
     return sum(isinstance(each, CallError) for each in results) / len(results)
 
 
+@pytest.mark.sampled(cases=1)
 @faults
 async def test_a_clock_with_15_ms_ticks_costs_no_request(cluster, fault):
     host = cluster.add_host("coarse")

@@ -46,6 +46,7 @@ def sockets(cluster):
     return len(cluster.app._process.sockets())
 
 
+@pytest.mark.sampled(cases=3)
 @faults
 @pytest.mark.parametrize("call", ["get", "get_prefix", "put"])
 async def test_a_call_completes_on_a_new_connection(cluster, connect, member, front, fault, call):

@@ -26,6 +26,7 @@ async def only_stray_reachable(cluster, *, resets):
         cluster._cut("cut", [(cluster.app, member), (member, cluster.app)], resets=resets)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("login", [{}, ROOT], ids=["anonymous", "password"])
 async def test_a_blank_stray_serves_nothing_while_the_others_are_silent(cluster, connect, login):
     if login:

@@ -45,7 +45,7 @@ def proxy(cluster):
 # A hung member
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
 @pytest.mark.parametrize("is_new", [False, True], ids=["connected", "new"])
 async def test_gets_are_retried_until_they_reach_a_working_member(
@@ -66,7 +66,7 @@ async def test_gets_are_retried_until_they_reach_a_working_member(
     assert successes >= 147
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("login", [{}, ROOT], ids=["anonymous", "password"])
 @pytest.mark.parametrize("call", ["get", "put"])
 async def test_retries_do_not_fall_into_step_with_a_round_robin(
@@ -168,6 +168,7 @@ async def test_a_route_that_stays_lost_is_named(cluster, connect, proxy, policy)
     assert not any(each.name == "connection_replaced" for each in cluster.timeline)
 
 
+@pytest.mark.sampled(cases=3)
 @pytest.mark.parametrize("status", [404, 502, 503])
 async def test_retries_do_not_flood_a_failing_proxy(connect, proxy, policy, status):
     client = await warm(connect(proxy.endpoint, balancer=policy))
@@ -198,6 +199,7 @@ async def test_a_first_connection_to_an_error_page_fails_at_once(connect, proxy,
             await connect(proxy.endpoint, balancer=policy).get("k")
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("has_served", [False, True])
 async def test_an_endpoint_without_etcd_is_avoided_and_can_return(
     cluster, connect, proxy, has_served
@@ -253,7 +255,7 @@ def test_a_blocking_client_repeats_no_forwarded_write(proxy, policy, how):
         assert client.get("once").version == 1
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("how", [404, 405, 415, 502, "refused"])
 async def test_safe_calls_outlast_lost_responses(connect, proxy, policy, how):
     client = await warm(connect(proxy.endpoint, balancer=policy))
@@ -309,6 +311,7 @@ async def test_an_inconclusive_check_does_not_make_a_web_server_etcd(connect, pr
         await client.get("k")
 
 
+@pytest.mark.sampled(cases=4)
 @pytest.mark.parametrize("how", [404, "refused"])
 @pytest.mark.parametrize("is_write", [False, True], ids=["read", "write"])
 async def test_instant_errors_are_retried_with_a_delay(connect, proxy, policy, how, is_write):
@@ -356,6 +359,7 @@ async def test_a_routine_goaway_moves_no_watch(connect, proxy, monkeypatch):
     assert (load.errors, losses) == ({}, [])
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("readers", [1, 3])
 async def test_a_routine_goaway_causes_no_stale_read(cluster, connect, proxy, readers):
     proxy.max_requests = 7
@@ -368,6 +372,7 @@ async def test_a_routine_goaway_causes_no_stale_read(cluster, connect, proxy, re
         assert {each.text for each in reads} == {str(number)}
 
 
+@pytest.mark.sampled(cases=1)
 async def test_a_stream_timeout_loses_no_event_and_no_lease(connect, proxy, policy):
     proxy.stream_timeout_seconds = 2
     client = connect(proxy.endpoint, balancer=policy)

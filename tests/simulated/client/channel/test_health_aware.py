@@ -38,6 +38,7 @@ async def reads_served(client, member, count, **options):
     return view_of(client, member).calls - before
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("fault", [KILL, *SILENT_FAULTS], ids=str)
 async def test_a_faulted_follower_is_ejected_and_readmitted_under_load(cluster, etcd, fault):
     member = followers(cluster)[0]

@@ -142,6 +142,7 @@ async def test_each_client_logs_in_once_after_all_tokens_are_lost(
         assert not any(isinstance(each, Unauthenticated) for each in fleet.errors)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     ("route", "settings"),
     [

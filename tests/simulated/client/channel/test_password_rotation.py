@@ -45,6 +45,7 @@ async def test_locks_and_watches_survive(cluster, connect, policy, tmp_path, fil
         assert not lock.lost
 
 
+@pytest.mark.sampled(cases=4)
 @pytest.mark.parametrize("ttl", [3, TTL])
 @pytest.mark.parametrize("latency", [0, 0.2])
 @pytest.mark.parametrize("login", [{"password": "old"}, {"password_provider": lambda: "old"}])

@@ -150,6 +150,7 @@ async def calls_sent_into_a_hang(etcd, member, call):
     return view_of(etcd, member).calls - before
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("call", ["put", "get"])
 async def test_a_hung_member_gets_no_more_calls_than_without_a_picker(cluster, connect, call):
     member = cluster.leader() if call == "put" else followers(cluster)[0]

@@ -40,6 +40,7 @@ def failures(monkeypatch):
     return counts
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("watches", [False, True], ids=["unused", "watching"])
 def test_an_idle_client_replaces_its_jwt_before_it_expires(tmp_path, failures, watches):
     async def scenario(cluster):

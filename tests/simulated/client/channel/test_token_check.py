@@ -50,6 +50,7 @@ async def test_without_the_check_a_call_hangs(cluster, log_in):
             await etcd.put("k", "v", timeout=10)
 
 
+@pytest.mark.sampled(cases=1)
 async def test_the_first_write_succeeds(cluster, log_in, policy):
     etcd = await log_in(balancer=policy)
     await restore(cluster, etcd)
@@ -62,6 +63,7 @@ async def test_the_cluster_id_check_passes_a_gateway_despite_the_old_token(clust
     await etcd.put("k", "v", timeout=3)
 
 
+@pytest.mark.sampled(cases=1)
 async def test_streams_recover(cluster, connect, log_in, policy):
     etcd = await log_in(balancer=policy)
     async with etcd.mirror("flags/", str) as flags:
@@ -74,7 +76,7 @@ async def test_streams_recover(cluster, connect, log_in, policy):
         await until(lambda: flags["flags/mode"] == "new", RECONNECT)
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=0)
 @pytest.mark.parametrize("proxies", [1, 3])
 async def test_a_proxy_that_keeps_its_connection_costs_one_call(cluster, log_in, policy, proxies):
     etcd = await log_in(cluster.endpoints[:proxies], balancer=policy)

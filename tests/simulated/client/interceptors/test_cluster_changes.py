@@ -50,6 +50,7 @@ async def test_leader_transfers_lose_no_read_or_event(cluster, connect, policy):
     assert len(load.errors) <= 4, "at most the write in flight during each transfer"
 
 
+@pytest.mark.sampled(cases=1)
 async def test_a_rolling_restart_loses_no_read_or_event(cluster, connect, policy):
     async with Load(connect(balancer=policy, timeout=25)) as load:
         for member in cluster:

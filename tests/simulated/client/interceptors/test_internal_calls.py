@@ -83,6 +83,7 @@ async def test_claims_outlast_a_load_through_the_manuals_interceptors(connect, n
     assert names["audit_log"] == []
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("hook", ["before", "after"])
 @pytest.mark.parametrize("error", [RuntimeError("open"), NotSent("shed", code=Code.UNAVAILABLE)])
 async def test_only_the_interceptor_that_raises_is_skipped(connect, hook, error):

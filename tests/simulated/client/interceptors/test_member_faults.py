@@ -55,6 +55,7 @@ async def check_recovery(cluster, client):
     assert (await client.get("recovered", timeout=PROMPT)).text == "v"
 
 
+@pytest.mark.sampled(cases=3)
 @pytest.mark.parametrize("fault", CLOSING_FAULTS, ids=str)
 async def test_no_call_fails_after_a_member_exits(cluster, connect, policy, fault):
     client, member = await inject_on_stream(fault, cluster, connect, policy)

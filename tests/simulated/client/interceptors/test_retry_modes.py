@@ -10,6 +10,7 @@ from tests.support.faults.simulated import ELECTION, simulated, warm
 pytestmark = simulated
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("retry", ["safe", "at_least_once", "exactly_once"])
 async def test_writes_in_flight_are_applied_as_often_as_the_mode_allows(
     cluster, connect, direct, retry

@@ -59,6 +59,7 @@ async def test_closing_does_not_wait_for_a_login_in_the_background(cluster, conn
     await asyncio.wait_for(etcd.close(), 0.1)
 
 
+@pytest.mark.sampled(cases=2)
 @simulated
 @pytest.mark.parametrize(("balancer", "max_seconds"), [("health_aware", 1), ("round_robin", 4)])
 @pytest.mark.parametrize("credentials", [ROOT, PROVIDED], ids=["fixed", "provided"])

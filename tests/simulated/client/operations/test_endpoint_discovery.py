@@ -21,6 +21,7 @@ async def discovered(cluster, client):
     return await warm(client)
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("resets", [True, False], ids=["refused", "silent"])
 async def test_a_client_returns_to_its_stable_address(cluster, connect, policy, resets):
     stable = cluster.load_balancer().endpoint
@@ -60,6 +61,7 @@ async def test_an_outage_keeps_the_discovered_endpoints(cluster, connect):
     assert (await client.get("k", timeout=10)).text == "v"
 
 
+@pytest.mark.sampled(cases=1)
 async def test_a_lost_quorum_keeps_the_discovered_endpoints(cluster, connect, policy):
     seed = followers(cluster)[0]
     client = await warm(connect(cluster.dns_name(hosts=[seed]), balancer=policy, sync_interval=600))
@@ -88,6 +90,7 @@ async def test_a_client_syncs_again_after_an_outage(cluster, connect, policy, ou
         await until(lambda: len(client.endpoints) == 3, 10)
 
 
+@pytest.mark.sampled(cases=1)
 async def test_a_failed_first_sync_is_repeated_after_the_outage(cluster, connect, policy):
     seed = followers(cluster)[0]
     heal = cluster.partition([cluster.app], list(cluster), resets=True)
@@ -110,6 +113,7 @@ async def on_the_stable_address(cluster, connect, **settings):
     return client, stable
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("fault", ["resets", "silent"])
 async def test_the_discovered_endpoints_are_the_fallback_in_turn(cluster, connect, policy, fault):
     client, stable = await on_the_stable_address(cluster, connect, balancer=policy)

@@ -14,6 +14,7 @@ from tests.support.faults.simulated import PROMPT, inject, pinned, simulated, wa
 pytestmark = simulated
 
 
+@pytest.mark.sampled(cases=3)
 @pytest.mark.parametrize("fault", [KILL, PAUSE, BLACK_HOLE], ids=str)
 async def test_a_new_snapshot_fails_over_unless_it_is_pinned_to_a_silent_member(
     cluster, connect, policy, fault, tmp_path

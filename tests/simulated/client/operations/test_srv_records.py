@@ -42,7 +42,7 @@ def discover(connect):
     )
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("sync_interval", [None, 3600])
 async def test_a_client_outlives_its_addresses(cluster, discover, policy, sync_interval):
     first = followers(cluster)[0]
@@ -75,6 +75,7 @@ async def test_a_sync_interval_replaces_the_routine_lookups(cluster, discover):
     assert await zone.lookups_in(150) == 1
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("members", [None, []], ids=["failure", "no records"])
 async def test_a_failed_lookup_keeps_the_endpoints(cluster, discover, members):
     zone = Zone(list(cluster))

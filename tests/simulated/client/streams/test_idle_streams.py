@@ -70,7 +70,7 @@ def moves(monkeypatch):
     return moved
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=1)
 @routes
 @pytest.mark.parametrize("fault", [PAUSE, PARTITION], ids=str)
 @pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
@@ -107,6 +107,7 @@ async def test_new_streams_do_not_fall_into_step_with_a_round_robin(cluster, con
         await watch.next_event(WATCH_FAILOVER[PAUSE] + 2)
 
 
+@pytest.mark.sampled(cases=1)
 @routes
 def test_the_streams_of_a_blocking_client_leave_a_hung_follower_in_time(etcd_cluster, via):
     route = Route(etcd_cluster, via)
@@ -129,7 +130,7 @@ def test_the_streams_of_a_blocking_client_leave_a_hung_follower_in_time(etcd_clu
         route.member.resume()
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=1)
 @routes
 @pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
 async def test_a_watch_leaves_a_lagging_follower_in_time(cluster, connect, via, login):
@@ -225,6 +226,7 @@ async def test_a_large_event_on_a_slow_link_arrives(
         assert len(moves) <= (0 if reports_progress else 2)
 
 
+@pytest.mark.sampled(cases=1)
 @routes
 async def test_a_slow_cluster_moves_no_stream(cluster, connect, moves, via):
     route = Route(cluster, via)

@@ -38,7 +38,7 @@ def large_revision(client):
     return client.txn().then(*(put(f"jobs/{i}", SLOW_VALUE) for i in range(KEYS))).commit()
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("via", ["one", "direct", "load_balancer", "grpc_balancer"])
 @pytest.mark.parametrize("is_history", [False, True], ids=["live", "history"])
 @pytest.mark.parametrize("parts", [1, 2])

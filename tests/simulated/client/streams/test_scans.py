@@ -38,6 +38,7 @@ async def begin(cluster, etcd):
     return pages, member
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("fault", ["kill", "pause"])
 async def test_a_scan_resumes_on_another_member_at_its_revision(cluster, etcd, fault):
     pages, member = await begin(cluster, etcd)

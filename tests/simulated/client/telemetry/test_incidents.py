@@ -100,6 +100,7 @@ async def test_many_losses_are_logged_once_and_all_counted(cluster, etcd, logged
     assert total(registry, "leases_lost", reason="unanswered") == 40
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
     "claim",
     [lambda etcd: etcd.lock("door"), lambda etcd: etcd.election("door").campaign()],

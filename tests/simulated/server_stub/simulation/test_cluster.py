@@ -179,6 +179,7 @@ async def test_compaction_discards_history(etcd_cluster, etcd_async_client):
         await etcd_cluster.compact(new + 1)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("size", "new_id", "bump"), [(3, False, 0), (3, True, 0), (1, False, 99)])
 async def test_a_restore_rolls_the_data_back(etcd_cluster, etcd_async_client, size, new_id, bump):
     before = (await etcd_async_client.put("key", "old")).header
@@ -221,6 +222,7 @@ async def test_health_checks_keep_new_connections_off_an_isolated_member(etcd_cl
     assert await members_behind(balancer.endpoint) == {member.id for member in etcd_cluster}
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("fault", ["kill", "pause", "isolate"])
 async def test_the_lock_of_a_failed_host_passes_on_after_its_ttl(
     etcd_cluster, etcd_async_client, fault

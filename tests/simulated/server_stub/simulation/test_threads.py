@@ -55,6 +55,7 @@ def test_every_method_that_takes_time_blocks(etcd_cluster, etcd_client):
         etcd_cluster[0].start()
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.etcd_simulation(seeds=2)
 @pytest.mark.parametrize("route", ["dns", "load_balancer"])
 def test_a_password_a_namespace_and_an_interceptor_behind_one_address(
@@ -118,6 +119,7 @@ def test_some_seeds_preempt_a_thread_for_several_of_anothers_calls():
     assert outcomes(scenario) == {True, False}
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(("is_locked", "totals"), [(False, {1, 2}), (True, {2})])
 def test_seeds_expose_a_lost_update_unless_a_lock_prevents_it(is_locked, totals):
     def scenario(cluster):
@@ -352,6 +354,7 @@ def test_leftover_threads_clean_up_while_the_cluster_runs():
     assert cleaned == [None, None]
 
 
+@pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("seed", range(5))
 def test_a_busy_client_that_is_never_closed_ends_with_the_simulation(seed):
     def scenario(cluster):

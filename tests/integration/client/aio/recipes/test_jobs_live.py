@@ -79,6 +79,7 @@ def test_the_largest_job_fits_every_state_transition(etcd: Any) -> None:
         assert job.value == value
 
 
+@pytest.mark.slow
 def test_killed_workers_use_up_the_attempts(etcd: Any, server: LocalMember, direct: Client) -> None:
     queue = etcd.queue("jobs", max_attempts=2)
     queue.put("poison")

@@ -153,6 +153,7 @@ def test_a_restarted_mirror_resumes_from_its_progress(
         assert [watch.next_event(WAIT_SECONDS).text for _ in range(5)] == list("01234")
 
 
+@pytest.mark.slow
 def test_several_revisions_may_become_one(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:

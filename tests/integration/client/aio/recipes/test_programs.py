@@ -74,6 +74,7 @@ def test_an_example_prints_its_expected_output(example: str, start: Any) -> None
     assert process.returncode == 0
 
 
+@pytest.mark.slow
 def test_the_second_cron_job_does_nothing(start: Any, same_day: None) -> None:
     for expected in ("the report is written here\n", "another machine has done it\n"):
         assert start("cron_job.py").communicate(timeout=WAIT_SECONDS)[0] == expected
@@ -115,6 +116,7 @@ def _answers(call: Callable[[], str]) -> bool:
         return False
 
 
+@pytest.mark.slow
 def test_workers_of_gunicorn_are_one_instance(start: Any, direct: Client, free_port: int) -> None:
     """benoitc/gunicorn#3074."""
     address = f"127.0.0.1:{free_port}"

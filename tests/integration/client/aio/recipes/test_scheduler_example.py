@@ -78,7 +78,7 @@ def wait_for_candidates(etcd, count):
     eventually(lambda: etcd.count("scheduler/", prefix=True) == count, WAIT_SECONDS)
 
 
-@pytest.mark.sampled(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("command", SERVERS.values(), ids=SERVERS)
 def test_rolling_restarts_hand_the_scheduler_over(shell, direct, command):
     """Each restart stops the older of two servers, which has the leader."""

@@ -37,6 +37,7 @@ def go(go_reader: Path, server: LocalMember) -> Callable[..., subprocess.Popen[s
     return start
 
 
+@pytest.mark.slow
 def test_grpc_go_resolves_registered_services(go: Any, direct: Client) -> None:
     served = grpc.server(ThreadPoolExecutor(2))
     health_pb2_grpc.add_HealthServicer_to_server(health.HealthServicer(), served)
@@ -53,6 +54,7 @@ def test_grpc_go_resolves_registered_services(go: Any, direct: Client) -> None:
     served.stop(None).wait()
 
 
+@pytest.mark.slow
 def test_barriers_interoperate_with_go(go: Any, direct: Client) -> None:
     barrier = direct.barrier("b")
     barrier.hold()
@@ -63,6 +65,7 @@ def test_barriers_interoperate_with_go(go: Any, direct: Client) -> None:
     assert waiting.communicate(timeout=WAIT_SECONDS)[0] == "open\n"
 
 
+@pytest.mark.slow
 def test_shared_locks_exclude_the_go_mutex(go: Any, direct: Client) -> None:
     with direct.lock("door", ttl=60, shared=True) as lock:
         waiting = go("lock", "door")

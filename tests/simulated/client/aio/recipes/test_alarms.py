@@ -54,6 +54,7 @@ def writes(cluster):
     return sum(rpcs[name] for name in ("Put", "Txn", "LeaseGrant", "LeaseRevoke"))
 
 
+@pytest.mark.sampled(cases=1)
 async def test_a_job_that_ends_during_an_alarm_is_not_repeated(connect, alarm):
     runs, may_end = [], asyncio.Event()
 
@@ -91,6 +92,7 @@ async def test_an_instance_registers_after_the_alarm(etcd, alarm):
     await until(lambda: registration.registered, RESUME_SECONDS)
 
 
+@pytest.mark.sampled(cases=1)
 async def test_a_waiting_worker_takes_its_job_after_the_alarm(etcd, direct, alarm):
     await direct.queue("jobs").put("x", delay=2)
     taking = asyncio.create_task(etcd.queue("jobs").take(ttl=600).open())
@@ -110,6 +112,7 @@ async def test_a_job_that_fails_during_an_alarm_is_dead_lettered_afterward(etcd,
     await until(jobs.failed.count, RESUME_SECONDS)
 
 
+@pytest.mark.sampled(cases=1)
 async def test_polling_during_an_alarm_leaves_no_work_for_later(cluster, etcd, alarm):
     await etcd.queue("jobs").put("x")
     async with etcd.lease(600) as lease:

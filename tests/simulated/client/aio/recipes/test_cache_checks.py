@@ -81,7 +81,7 @@ async def test_a_gap_in_the_replay_is_scanned_in_slices_without_values(cluster, 
         assert all(each.keys_only and each.min_mod_revision for each, _ in costs.reads[1:])
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(cases=6)
 @pytest.mark.parametrize("is_compacted", [False, True])
 @pytest.mark.parametrize("opens", ["before", "after"])
 @pytest.mark.parametrize(

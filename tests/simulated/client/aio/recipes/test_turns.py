@@ -255,6 +255,7 @@ async def test_conflicts_with_other_clients_end_in_a_known_outcome(slow):
             await etcd.update("n", overtaken, timeout=0.5 + timeout * FSYNC / 3)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("callers", [3, 10])
 async def test_a_rival_that_never_pauses_does_not_starve_a_line(cluster, slow, callers):
     etcd, rival = await slow(), await slow()
@@ -301,6 +302,7 @@ async def test_a_short_timeout_overtakes_long_ones(slow):
     await asyncio.gather(*patient)
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("timeouts", [[5 * FSYNC], [3 * FSYNC, 50 * FSYNC]], ids=["same", "mixed"])
 async def test_a_line_that_is_too_long_keeps_committing(cluster, slow, timeouts):
     etcd = await slow()

@@ -116,6 +116,7 @@ async def test_many_slots_take_few_watches(cluster, etcd):
     assert events(cluster) <= 2 * waiters
 
 
+@pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("slots", [1, 3, 9])
 async def test_admission_is_exact_with_any_lease_ids_and_withdrawals(cluster, etcd, slots):
     async with AsyncExitStack() as stack:
@@ -183,6 +184,7 @@ async def leave_together(cluster, inside, order):
     assert all(await done(leaving))
 
 
+@pytest.mark.sampled(cases=2)
 @each_crowd
 async def test_a_double_barrier_participant_gets_few_events(cluster, etcd, clients, order):
     async with crowd(cluster, etcd, clients) as (*early, last):
