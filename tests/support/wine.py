@@ -2,8 +2,10 @@
 
     python -m tests.support.wine -- tests/platforms
 
-This needs micromamba, and Debian's wine, wine64 and binutils. The Python, its dependencies and the
-Wine prefix are cached in ``.venvs/wine-<version>``. Every run builds and installs the wheel.
+This needs micromamba, and Debian's wine, wine64, wine64-preloader and binutils. Without the
+preloader, Linux may put a process's heap on an address that Wine needs. The Python, its
+dependencies and the Wine prefix are cached in ``.venvs/wine-<version>``.
+Every run builds and installs the wheel.
 """
 
 import argparse
@@ -64,7 +66,7 @@ class Windows:
                 if not name.startswith(LINUX_VARIABLES)
             },
             "WINEPREFIX": str(self.home / "prefix"),
-            "WINEDEBUG": "-all",
+            "WINEDEBUG": "-all,err+virtual",  # the reason why a process cannot start
             "WINEDLLOVERRIDES": ";".join(DLL_OVERRIDES),
             "LC_ALL": "C.UTF-8",  # for file names; the Windows code page is still 1252
             "ETCDS": "none",  # Linux programs
