@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterable
 from typing import Any, Final, NamedTuple, TypeAlias
 
 lazy from dns import resolver as dns
+lazy from dns.rdtypes.ANY import CNAME, SOA
+lazy from dns.rdtypes.IN import SRV
 
 from ...base import environment
 from ...base.extras import install
@@ -110,7 +112,9 @@ class DnsResolver:
     ) -> None:
         environment.reject_in_simulation("an SRV lookup", "set srv_resolver or endpoints")
         try:
-            _ = dns  # imported now, so that no lookup has to import it
+            # Import now what a lookup needs. dnspython imports each record type on first use, and
+            # ignores that type for good if the import fails.
+            _ = dns, CNAME, SOA, SRV
         except ImportError as error:
             raise ConfigError(
                 "discovery_srv",

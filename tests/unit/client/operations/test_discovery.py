@@ -1,6 +1,8 @@
 """Endpoint discovery from the member list and from SRV records."""
 
 import re
+import subprocess
+import sys
 from collections.abc import Iterable
 from pathlib import Path
 from random import Random
@@ -160,6 +162,16 @@ def test_without_dnspython_the_error_says_what_to_install():
     assert re.search(r"dnspython: .*pip install .*\[srv\]", error)
     other = outcome_without("dns", "Client(discovery_srv='example.com', srv_resolver=lambda _: [])")
     assert other == "<Client health_aware over endpoints yet to be found>"
+
+
+def test_the_record_types_of_a_lookup_are_imported_with_the_resolver():
+    program = (
+        "import sys; from etcd_pinwheel.client.config_sources.srv import DnsResolver;"
+        "DnsResolver(1);"
+        "sys.meta_path.clear(); from dns.rdata import from_text;"
+        "assert from_text('IN', 'SRV', '0 0 2379 a.example.com.').port == 2379"
+    )
+    subprocess.run([sys.executable, "-c", program], check=True)
 
 
 # The discovery flow, driven step by step
