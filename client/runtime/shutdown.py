@@ -16,7 +16,8 @@ _NAMES: Final = (
     "base64",  # for JWTs
     "json",
     "encodings.idna",  # for host names
-    "encodings.utf_16_le",  # for password files from Windows
+    "encodings.utf_16_be",  # for password files without a byte-order mark
+    "encodings.utf_16_le",
 )
 _saved: Final[dict[str, Any]] = {}
 

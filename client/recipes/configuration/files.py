@@ -227,11 +227,19 @@ def _decode(data: bytes, options: FileOptions) -> str:
         raise OptionNeeded("encoding", str(error), advice) from None
     except LookupError:
         raise InvalidArgument(f"unknown encoding {options.encoding!r}") from None
-    if "\0" in text:  # which the parsers of .env and .properties would accept
+    if _is_misread_utf_16(data, text):  # the parser of .properties would accept it
         example = options.spell("encoding", "utf-16-le")
         advice = f"save it as UTF-8, or name its encoding, as in {example}"
         raise OptionNeeded("encoding", "the file has null characters", advice)
     return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def _is_misread_utf_16(data: bytes, text: str) -> bool:
+    """Return whether UTF-16 without a byte-order mark was read as UTF-8 or in the wrong order."""
+    if "\0" in text:
+        return True
+    # In the wrong order, every delimiter and line break turns into another script's character
+    return b"\0" in data and not text.isascii() and not any(each in text for each in "=:\n")
 
 
 def _parse(

@@ -187,9 +187,10 @@ def test_no_error_in_the_chain_holds_a_password(load, name, data, tmp_path):
 
 
 @pytest.mark.parametrize("name", ["a.properties", ".env"])
-def test_utf_16_that_cannot_be_recognized_is_rejected(tmp_path, name):
+@pytest.mark.parametrize("key", ["名", "开关"])  # they pass for UTF-8 and for UTF-16BE
+def test_utf_16_that_cannot_be_recognized_is_rejected(tmp_path, name, key):
     """Without a byte-order mark, only a first character from Latin-1 shows the encoding."""
-    (file := tmp_path / name).write_bytes("名=1\nb=2\n".encode("utf-16-le"))
+    (file := tmp_path / name).write_bytes(f"{key}=1\nb=2\n".encode("utf-16-le"))
     with pytest.raises(InvalidArgument, match=r"null characters.*utf-16-le"):
         load_settings(file)
-    assert load_settings(file, encoding="utf-16-le") == {"名": "1", "b": "2"}
+    assert load_settings(file, encoding="utf-16-le") == {key: "1", "b": "2"}
