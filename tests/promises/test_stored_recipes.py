@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, PermissionDenied, load_settings
+from etcd_pinwheel.client.recipes.job_keys import JobKeys
 from etcd_pinwheel.server_stub.__main__ import main
 from tests.support.promises.stored import members_on, unpack
 
@@ -126,3 +127,15 @@ def test_barriers(stored: Path) -> None:
         assert not etcd.barrier("doors").hold(), "it is closed"
         with etcd.double_barrier("start", 1, timeout=WAIT_SECONDS):
             pass
+
+
+def test_a_cutoff_of_1_1_keeps_its_key_and_is_no_job(etcd_client):
+    """A cutoff ends with its worker's lease, so no archive has one. 1.1.0 produced this key."""
+    key = b"q.queue/cutoffs/694d8f3a-00000007"
+    assert JobKeys(b"q.queue/").cutoff_of(0x694D8F3A, 7) == key
+    etcd_client.put(key, lease=etcd_client.leases.grant(60, id=0x694D8F3A).id)
+    queue = etcd_client.queue("q")
+    queue.put("mail")
+    with queue.take(ttl=10, timeout=WAIT_SECONDS) as job:
+        assert (job.text, job.attempts) == ("mail", 1)
+    assert queue.count() == 0
