@@ -22,7 +22,7 @@ from benchmarks.support import previous_release, real_etcd, report
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalCluster
 
-RELEASE: Final = "68782b6"
+RELEASE: Final = "75b75932"
 ROUNDS: Final = 60
 CALLS: Final = 300
 TASKS: Final = 64
