@@ -35,6 +35,13 @@ def backport(source):
 class _Rewriter(ast.NodeTransformer):
     def __init__(self, code):
         self._top_level = symtable.symtable(code, "<module>", "exec")
+        self._names = []
+
+    def visit_Call(self, node):
+        """Add the deferred names to ``dir()``, from which the root package builds ``__all__``."""
+        if isinstance(node.func, ast.Name) and node.func.id == "dir" and not node.args:
+            return ast.parse(f"[*dir(), *{self._names}]", mode="eval").body
+        return self.generic_visit(node)
 
     def visit_Import(self, node):
         if not node.is_lazy:
@@ -48,6 +55,7 @@ class _Rewriter(ast.NodeTransformer):
             # Top-level code has already taken its builtins, and needs the import at once anyway
             if not self._top_level.lookup(name).is_referenced():
                 code = DEFERRED_IMPORT.format(name=name, statement=code)
+                self._names.append(name)
             statements += ast.parse(code).body
         return statements
 
