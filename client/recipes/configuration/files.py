@@ -9,7 +9,7 @@ from typing import Any, Final
 from ....base.extras import install
 from ....base.text.limits import MAX_FILE_BYTES
 from ....base.text.nesting import TooDeep, check_depth
-from ....base.text.text_files import UndecodableText, decode_text, paste_hint
+from ....base.text.text_files import UndecodableText, decode_text, encoding_of, paste_hint
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
 from ...formats.suffixes import FORMATS, Format, format_of
@@ -227,19 +227,21 @@ def _decode(data: bytes, options: FileOptions) -> str:
         raise OptionNeeded("encoding", str(error), advice) from None
     except LookupError:
         raise InvalidArgument(f"unknown encoding {options.encoding!r}") from None
-    if _is_misread_utf_16(data, text):  # the parser of .properties would accept it
+    # The parser of .properties would accept UTF-16 that was read as UTF-8 or in the wrong order
+    if "\0" in text or (options.encoding is None and _has_wrong_byte_order(data, text)):
         example = options.spell("encoding", "utf-16-le")
         advice = f"save it as UTF-8, or name its encoding, as in {example}"
         raise OptionNeeded("encoding", "the file has null characters", advice)
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def _is_misread_utf_16(data: bytes, text: str) -> bool:
-    """Return whether UTF-16 without a byte-order mark was read as UTF-8 or in the wrong order."""
-    if "\0" in text:
-        return True
-    # In the wrong order, every delimiter and line break turns into another script's character
-    return b"\0" in data and not text.isascii() and not any(each in text for each in "=:\n")
+def _has_wrong_byte_order(data: bytes, text: str) -> bool:
+    """Return whether a file without a byte-order mark was read in the wrong order."""
+    is_guessed = encoding_of(data).endswith(("-le", "-be"))
+    if not is_guessed or text.isascii():
+        return False
+    # In the wrong order, a line break becomes the unassigned U+0A00, and the delimiters disappear
+    return "\u0a00" in text or not any(each in text for each in "=:\n")
 
 
 def _parse(

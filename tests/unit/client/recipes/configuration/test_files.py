@@ -187,10 +187,16 @@ def test_no_error_in_the_chain_holds_a_password(load, name, data, tmp_path):
 
 
 @pytest.mark.parametrize("name", ["a.properties", ".env"])
-@pytest.mark.parametrize("key", ["名", "开关"])  # they pass for UTF-8 and for UTF-16BE
+@pytest.mark.parametrize("key", ["名", "开关", "开㴀"])  # they pass for UTF-8 or for UTF-16BE
 def test_utf_16_that_cannot_be_recognized_is_rejected(tmp_path, name, key):
     """Without a byte-order mark, only a first character from Latin-1 shows the encoding."""
     (file := tmp_path / name).write_bytes(f"{key}=1\nb=2\n".encode("utf-16-le"))
     with pytest.raises(InvalidArgument, match=r"null characters.*utf-16-le"):
         load_settings(file)
     assert load_settings(file, encoding="utf-16-le") == {key: "1", "b": "2"}
+
+
+@pytest.mark.parametrize(("codec", "encoding"), [("utf-16", None), ("utf-16-le", "utf-16-le")])
+def test_utf_16_with_a_known_byte_order_needs_no_delimiter(tmp_path, codec, encoding):
+    (file := tmp_path / "a.properties").write_bytes("city Zürich".encode(codec))
+    assert load_settings(file, encoding=encoding) == {"city": "Zürich"}
