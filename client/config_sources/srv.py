@@ -140,11 +140,18 @@ class DnsResolver:
             for record in records
         ]
 
-    def search_list(self) -> list[str]:
-        """Return the suffixes that the system tries for a name, as ``resolv.conf`` lists them."""
-        try:
-            resolver = dns.Resolver(configure=self._nameserver is None)
-        except Exception:  # the lookup itself has reported a missing or malformed resolv.conf
-            return []
+    def search_order(self, domain: str, service: str | None) -> list[str]:
+        """Return the full domains that ``domain`` may stand for, in the order of resolv.conf(5).
+
+        Raises what dnspython raises for a missing or malformed ``resolv.conf``.
+        """
+        if domain.endswith("."):
+            return [domain]
+        resolver = dns.Resolver(configure=self._nameserver is None)
         suffixes = (each.to_text().strip(".") for each in resolver.search or [resolver.domain])
-        return list(filter(None, suffixes))
+        completed = [f"{domain}.{suffix}" for suffix in suffixes if suffix]
+        # Like the system's resolver and etcdctl, count the dots of the whole SRV name
+        name, _ = srv_names(domain, service)
+        if name.count(".") < (resolver.ndots or 1):
+            return [*completed, domain]
+        return [domain, *completed]

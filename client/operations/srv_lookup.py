@@ -4,9 +4,11 @@
 outlasts its record.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
+from functools import partial
 from math import inf
 from random import Random
+from typing import Any, Final
 
 from ..channel.channel import Channel
 from ..channel.dns_name import (
@@ -21,8 +23,12 @@ from ..config_sources.srv import DnsResolver, SrvRecord, endpoints_of, records_o
 from ..endpoints import Endpoint
 from ..error_handler.backoff import Backoff
 from ..errors import DiscoveryFailed, EtcdError
-from ..runtime import events
-from ..runtime.flow import CallBlocking, Flow, LookUp
+from ..runtime.flow import Flow, LookUp
+
+_SEARCH_ADVICE: Final = (
+    "the next search domain may have another cluster, so it was not tried."
+    " To skip the search, set discovery_srv to the full domain with a final dot"
+)
 
 
 class SrvDomain:
@@ -95,34 +101,52 @@ class SrvDomain:
             self._looked_up_at = self._clock()
 
     def _search(self, requires_tls: bool) -> Flow[tuple[Endpoint, ...]]:
-        """Try the domain as it is written, and then with each suffix of the search list."""
-        domains, failure = [self._domain], None
+        """Return the endpoints of the first domain of the search list that has records.
+
+        Only "no records" continues the search. After a failure, it is unknown whether that domain
+        has a cluster, and the next domain may have another one.
+        """
+        domains = yield from self._candidates()
         for domain in domains:
             try:
-                if found := (yield from self._endpoints_in(domain, requires_tls)):
-                    self._domain, self._is_found = domain, True
-                    return found
-            except DiscoveryFailed as error:  # the upstream server may fail for a partial name
-                failure = failure or error
-                self._channel.set_missing(events.describe(failure))  # calls may time out meanwhile
-            if len(domains) == 1 and not self._is_found and isinstance(self._resolver, DnsResolver):
-                suffixes: list[str] = yield CallBlocking(self._resolver.search_list)
-                domains += [f"{domain}.{each}" for each in suffixes if not domain.endswith(".")]
+                found = yield from self._endpoints_in(domain, requires_tls)
+            except DiscoveryFailed as error:
+                if domain == domains[-1]:
+                    raise
+                raise DiscoveryFailed(f"{error}; {_SEARCH_ADVICE}") from error.__cause__
+            if found:
+                self._domain, self._is_found = domain, True
+                return found
         names = ", ".join(srv_names(self._domain, self._config.discovery_srv_name))
-        others = f" (also tried {', '.join(domains[1:])})" if domains[1:] else ""
-        raise failure or DiscoveryFailed(f"no SRV records found for {domains[0]}: {names}{others}")
+        others = ", ".join(each for each in domains if each != self._domain)
+        also = f" (also tried {others})" if others else ""
+        raise DiscoveryFailed(f"no SRV records found for {self._domain}: {names}{also}")
+
+    def _candidates(self) -> Flow[list[str]]:
+        """Return the domains to try, in order."""
+        if self._is_found or not isinstance(self._resolver, DnsResolver):
+            return [self._domain]
+        order = partial(self._resolver.search_order, service=self._config.discovery_srv_name)
+        return (yield from self._ask(LookUp(order, self._domain), list[str]))
 
     def _endpoints_in(self, domain: str, requires_tls: bool) -> Flow[tuple[Endpoint, ...]]:
         """Look up both names. Either failure counts, because that name may hold the records."""
         names = srv_names(domain, self._config.discovery_srv_name)
         lists: list[list[SrvRecord]] = [[], []]
         for index, name in enumerate(names[:1] if requires_tls else names):
-            self._channel.check_open()  # it may have been closed during a slow lookup
-            try:
-                lists[index] = records_of((yield LookUp(self._resolver, name)))
-            except EtcdError:
-                raise
-            except Exception as error:
-                raise DiscoveryFailed(f"{name} could not be looked up: {error}") from error
+            lists[index] = yield from self._ask(LookUp(self._resolver, name), records_of)
         self._channel.check_open()
-        return endpoints_of(*lists)
+        endpoints = endpoints_of(*lists)
+        if any(lists) and not endpoints:
+            raise DiscoveryFailed(f"the SRV records of {domain} list no usable address")
+        return endpoints
+
+    def _ask[T](self, step: LookUp, convert: Callable[[Any], T]) -> Flow[T]:
+        """Execute a lookup and convert its result. Raises DiscoveryFailed if either fails."""
+        self._channel.check_open()  # it may have been closed during a slow lookup
+        try:
+            return convert((yield step))
+        except EtcdError:
+            raise
+        except Exception as error:
+            raise DiscoveryFailed(f"{step.name} could not be looked up: {error}") from error

@@ -308,17 +308,12 @@ def test_endpoints_come_from_a_dns_server(server: LocalMember, connect: Connect)
                 lost.sync_endpoints()
 
 
-def test_the_search_list_completes_a_partial_domain(server, connect, tmp_path, monkeypatch):
+@pytest.fixture
+def zone(tmp_path, monkeypatch):
+    """The records of the only name server in the ``resolv.conf`` of a Kubernetes pod."""
     conf = tmp_path / "resolv.conf"
     conf.write_text("nameserver 127.0.0.1\nsearch shop.svc.local svc.local\noptions ndots:5\n")
-    live, dead = [f"0 0 {srv_of(server).port} 127.0.0.1."], ["0 0 1 127.0.0.1."]
-    zone = {
-        "_etcd-client-ssl._tcp.etcd.": ["broken"],
-        "_etcd-client._tcp.etcd.svc.local.": live,
-        "_etcd-client._tcp.example.com.": live,
-        "_etcd-client._tcp.example.com.svc.local.": dead,
-    }
-    with NameServer(zone) as name_server:
+    with NameServer(records := {}) as name_server:
 
         class PodResolver(dns.resolver.Resolver):
             def __init__(self, **_):
@@ -326,18 +321,50 @@ def test_the_search_list_completes_a_partial_domain(server, connect, tmp_path, m
                 self.port = name_server.address[1]
 
         monkeypatch.setattr(dns.resolver, "Resolver", PodResolver)
-        clients = [connect(discovery_srv=domain) for domain in ("example.com", "etcd")]
-        for client in clients:
-            assert [each.url for each in client.sync_endpoints()] == [url_of(server)]
-        zone["_etcd-client._tcp.etcd.shop.svc.local."] = dead
-        assert [each.url for each in clients[1].sync_endpoints()] == [url_of(server)]
-        clients += [connect(discovery_srv=domain) for domain in ("example.com.svc.", "other")]
-        with pytest.raises(DiscoveryFailed, match=r"_tcp\.example\.com\.svc\.$"):
-            clients[2].sync_endpoints()
-        with pytest.raises(DiscoveryFailed, match=r"also tried other\.shop\.svc\.local, "):
-            clients[3].sync_endpoints()
-        for client in clients:
-            client.close()
+        yield records
+
+
+def records_at(port):
+    return [f"0 0 {port} 127.0.0.1."]
+
+
+def discovered(client):
+    return [each.url for each in client.sync_endpoints()]
+
+
+def test_the_search_list_completes_a_partial_domain(server, zone, connect):
+    zone["_etcd-client._tcp.etcd.svc.local."] = records_at(srv_of(server).port)
+    client = connect(discovery_srv="etcd")
+    assert discovered(client) == [url_of(server)]
+    zone["_etcd-client._tcp.etcd.shop.svc.local."] = records_at(1)
+    assert discovered(client) == [url_of(server)]
+    with pytest.raises(DiscoveryFailed, match=r"_tcp\.etcd\.$"):
+        discovered(connect(discovery_srv="etcd."))
+    with pytest.raises(DiscoveryFailed, match=r"also tried other\.shop\.svc\.local, "):
+        discovered(connect(discovery_srv="other"))
+
+
+def test_ndots_decides_whether_the_domain_as_written_comes_first(server, zone, connect):
+    for domain, first, later in [
+        ("a.b.test", "a.b.test.svc.local", "a.b.test"),
+        ("a.b.c.test", "a.b.c.test", "a.b.c.test.shop.svc.local"),  # five dots in the SRV name
+    ]:
+        zone[f"_etcd-client._tcp.{first}."] = records_at(srv_of(server).port)
+        zone[f"_etcd-client._tcp.{later}."] = records_at(1)
+        assert discovered(connect(discovery_srv=domain)) == [url_of(server)]
+
+
+def test_only_a_domain_without_records_continues_the_search(server, zone, connect):
+    own = "_etcd-client._tcp.etcd.shop.svc.local."
+    zone |= {own: ["broken"], "_etcd-client._tcp.etcd.svc.local.": records_at(1)}
+    client = connect(discovery_srv="etcd")
+    with pytest.raises(DiscoveryFailed, match=r"shop\.svc\.local could not be .* a final dot"):
+        discovered(client)
+    zone[own] = ["0 0 0 ."]  # "decidedly not available" (RFC 2782)
+    with pytest.raises(DiscoveryFailed, match="list no usable address"):
+        discovered(client)
+    zone[own] = records_at(srv_of(server).port)
+    assert discovered(client) == [url_of(server)]
 
 
 UNCLOSED = """
