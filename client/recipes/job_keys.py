@@ -23,8 +23,8 @@ Jobs are taken in ID order. An ID consists of the priority and the store revisio
 put. A job enqueued after another put has completed therefore has a higher revision, regardless of
 the client or its clock.
 
-Times are in seconds since the epoch. Leases are not used as timers, because etcd resets the TTL of
-every lease at each leader election.
+Times are in seconds since the epoch. Leases are poor timers, because etcd resets the TTL of every
+lease at each leader election. Only a job that is too large to move waits for a lease to expire.
 """
 
 import json
@@ -46,6 +46,8 @@ MAX_BYTES_MOVED: Final = 256 * 1024
 """Byte limit per transaction, well below etcd's request limit. A single job may exceed it."""
 
 _FAILED: Final = b"failed.queue/"
+_DELAYED: Final = b"delayed"
+"""The value of a claim that only keeps a job from running."""
 _TIME_DIGITS: Final = 15
 """Wide enough for any datetime. The fixed width makes keys sort by time."""
 
@@ -79,9 +81,13 @@ class Note:
     """Older releases drop this field and the next when they move a job."""
     due: float | None = None
     """The last due time of a job with a dedup key, which locates the job under ``later/``."""
+    returned: int = 0
+    """The last attempt after which a worker returned the job without moving it."""
 
     def to_json(self) -> str:
         fields = asdict(self)
+        if not self.returned:
+            del fields["returned"]
         if self.dedup_key is None:
             del fields["dedup_key"], fields["due"]
         else:
@@ -96,11 +102,12 @@ class Note:
             attempts = whole_number("attempts", found["attempts"], INT64_MIN, INT64_MAX)
             failed_after = whole_number("failed_after", found["failed_after"], INT64_MIN, INT64_MAX)
             error = found["error"] if isinstance(found["error"], str) else None
+            returned = whole_number("returned", found.get("returned", 0), INT64_MIN, INT64_MAX)
             if "dedup_key" not in found:
-                return cls(attempts, failed_after, error)
+                return cls(attempts, failed_after, error, returned=returned)
             dedup_key = str.encode(found["dedup_key"], errors="surrogateescape")
             due = seconds("due", found["due"], or_zero=True)
-            return cls(attempts, failed_after, error, dedup_key, due)
+            return cls(attempts, failed_after, error, dedup_key, due, returned)
         except ValueError, TypeError, KeyError:
             return cls()
 
@@ -118,6 +125,11 @@ class Taken:
     """The job's keys under ``notes/`` and ``withdrawn/``. Most jobs have none."""
     withdrawn: KeyValue | None
     """The job's key under ``withdrawn/``."""
+
+    @property
+    def lost_attempts(self) -> int:
+        """The attempts just before this one whose workers never reported an outcome."""
+        return self.attempts - 1 - max(self.note.attempts, self.note.returned)
 
 
 @dataclass(frozen=True, slots=True)
@@ -269,10 +281,24 @@ class JobKeys:
         """Make a job available to other workers."""
         return _while_held(taken).then(delete(taken.claim.key))
 
-    def postpone(self, taken: Taken, due: float) -> Txn:
+    def retry_now(self, taken: Taken) -> Txn:
+        """Make a job available to other workers, and note that its worker did not crash."""
+        note = replace(taken.note, returned=taken.attempts)
+        return self.release(taken).then(put(self.note_of(self.id_of(taken.job)), note.to_json()))
+
+    def postpone_in_place(self, taken: Taken, attempts: int, lease_id: int) -> Txn:
+        """Hand the claim to a lease that nobody renews. Unlike a move, this sends no payload."""
+        uncounted = taken.attempts - attempts
+        note = replace(taken.note, attempts=taken.note.attempts - uncounted, returned=attempts)
+        return _while_held(taken).then(
+            put(taken.claim.key, _DELAYED, lease=lease_id),
+            put(self.note_of(self.id_of(taken.job)), note.to_json()),
+        )
+
+    def postpone(self, taken: Taken, attempts: int, due: float) -> Txn:
         """Make a job available to other workers at ``due``."""
         job_id = self.id_of(taken.job)
-        note = replace(taken.note, attempts=taken.attempts, due=due)
+        note = replace(taken.note, attempts=attempts, due=due, returned=0)
         return _while_held(taken).then(
             delete(taken.job.key),
             delete(taken.claim.key),

@@ -2,7 +2,7 @@
 
 import heapq
 import math
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Final
 
 from ..results import RangeResult
@@ -20,10 +20,14 @@ class Outlook:
         keys: The queue's keys.
         claims: All claims.
         head: The first keys of :attr:`JobKeys.not_done`, at the same revision.
+        ignored: The keys of delayed jobs that the worker must not wait for.
     """
 
-    def __init__(self, keys: JobKeys, claims: RangeResult, head: RangeResult) -> None:
+    def __init__(
+        self, keys: JobKeys, claims: RangeResult, head: RangeResult, ignored: Container[bytes] = ()
+    ) -> None:
         self._keys = keys
+        self._ignored = ignored
         self.revision = claims.revision
         """The revision of the reads. A worker reads again before it bids after a wait."""
         jobs, start = keys.jobs, len(keys.claims)
@@ -86,7 +90,7 @@ class Outlook:
 
     def _add_delayed(self, key: bytes) -> None:
         due = self._keys.due_of(key)
-        if due < math.inf and due <= self._horizon:
+        if due < math.inf and due <= self._horizon and key not in self._ignored:
             self._delayed[key] = due
             if len(self._delayed) > MAX_DELAYED:
                 self._horizon = self._delayed.pop(max(self._delayed))

@@ -4,7 +4,7 @@ Callers pass in the current time, in seconds since the epoch. The key layout is 
 """
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final, TypeAlias
@@ -23,6 +23,11 @@ MAX_SCHEDULED_BYTES: Final = 1_500_000
 MAX_ERROR_CHARS: Final = 1000
 MAX_DEDUP_KEY_BYTES: Final = 1024
 """Small enough that a job of the maximum size can still move with its dedup key."""
+
+FIRST_RETRY_SECONDS: Final = 1.0
+MAX_RETRY_SECONDS: Final = 600.0
+LOST_ATTEMPTS_BEFORE_DELAY: Final = 2
+"""One crash is rarely the job's fault, so the job runs again at once. After more, it waits."""
 
 GIVEN_BACK: Final = "it was given back"
 WORKER_LOST: Final = "its last worker died, lost its lease, or did not say why"
@@ -115,29 +120,51 @@ def is_shutdown(error: BaseException, is_canceled: Callable[[BaseException], boo
 def error_text(error: BaseException | str) -> str:
     """Return the truncated error text that is stored with a failed job."""
     if isinstance(error, BaseException):
-        # Unlike str(), this handles an exception whose __str__ raises
-        error = "".join(traceback.format_exception_only(error)).strip()
+        error = "; ".join(dict.fromkeys(_reasons(error, set())))
     elif not isinstance(error, str):
         raise InvalidArgument(f"error must be a string or an exception; got {error!r}")
     return error[:MAX_ERROR_CHARS]
+
+
+def _reasons(error: BaseException, seen: set[int]) -> Iterator[str]:
+    """Describe an exception and its explicit causes. A group stands for its members."""
+    prefix = ""
+    while id(error) not in seen:  # causes can form a cycle
+        seen.add(id(error))
+        if isinstance(error, BaseExceptionGroup):
+            for member in error.exceptions:
+                yield from (prefix + reason for reason in _reasons(member, seen))
+            return
+        # Unlike str(), this handles an exception whose __str__ raises
+        yield prefix + "".join(traceback.format_exception_only(error)).strip()
+        if not isinstance(error.__cause__, Exception):  # such as the cancellation behind a timeout
+            return
+        error, prefix = error.__cause__, "caused by "
+
+
+def default_retry_delay(attempts: int) -> float:
+    """Return a delay in seconds that doubles with each attempt, up to a cap."""
+    doublings = min(attempts - 1, 64)  # a job may fail often enough to overflow a float
+    return min(FIRST_RETRY_SECONDS * 2.0**doublings, MAX_RETRY_SECONDS)
 
 
 @dataclass(frozen=True, slots=True)
 class RetryRules:
     """A queue's attempt limit and retry delay."""
 
-    max_attempts: int | None = None
-    retry_delay: float | Callable[[int], Duration] = 0.0
+    max_attempts: int | None
+    retry_delay: float | Callable[[int], Duration]
 
     @classmethod
-    def of(cls, max_attempts: int | None, retry_delay: RetryDelay) -> RetryRules:
+    def of(cls, max_attempts: int | None, retry_delay: RetryDelay | None) -> RetryRules:
         """Validate the application's arguments. Raises InvalidArgument."""
-        return cls(
-            None if max_attempts is None else whole_number("max_attempts", max_attempts, 1),
-            plain_function("retry_delay", retry_delay)
-            if callable(retry_delay)
-            else delay_seconds("retry_delay", retry_delay),
-        )
+        if max_attempts is not None:
+            max_attempts = whole_number("max_attempts", max_attempts, 1)
+        if retry_delay is None:
+            return cls(max_attempts, default_retry_delay)
+        if callable(retry_delay):
+            return cls(max_attempts, plain_function("retry_delay", retry_delay))
+        return cls(max_attempts, delay_seconds("retry_delay", retry_delay))
 
     def allows(self, attempt: int) -> bool:
         """Return whether this attempt is within the limit. Attempts are numbered from 1."""

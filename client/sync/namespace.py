@@ -449,7 +449,7 @@ class Namespace(KV):
         name: KeyLike,
         *,
         max_attempts: int | None = None,
-        retry_delay: Duration | Callable[[int], Duration] = 0,
+        retry_delay: Duration | Callable[[int], Duration] | None = None,
     ) -> JobQueue:
         """Create a handle for a distributed job queue.
 
@@ -459,7 +459,8 @@ class Namespace(KV):
             name: The queue's name.
             max_attempts: Attempts before a job moves to the dead-letter queue. None is unlimited.
             retry_delay: Seconds or a ``timedelta`` until a returned job is due again, or a function
-                that computes the delay from the number of attempts so far.
+                that computes the delay from the number of attempts so far. None starts at 1 s and
+                doubles with each attempt, up to 10 minutes.
 
         Returns:
             A queue with ``put()`` and ``take()``.

@@ -61,7 +61,7 @@ def test_jobs_keep_their_order_and_payloads(stored: Archive, etcd: Client) -> No
 
 @pytest.mark.parametrize("name", ["retried", "retried-later"])
 def test_a_job_keeps_its_attempt_count(name: str, etcd: Client) -> None:
-    queue = etcd.queue(name, max_attempts=3)
+    queue = etcd.queue(name, max_attempts=3, retry_delay=0)
     with queue.take(**TAKE) as job:
         assert (job.text, job.attempts) == (name, 3)
         job.nack()

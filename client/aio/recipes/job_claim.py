@@ -1,5 +1,6 @@
 """Claiming and releasing a job. recipes/job_bid.py and job_keys.py build the transactions."""
 
+import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace
@@ -21,10 +22,16 @@ from ...errors import (
     Refused,
     RequestTooLarge,
 )
+from ...operations.lease import MAX_TTL_SECONDS, grant_until_known
 from ...operations.txn import Txn, commit_until_known
 from ...recipes.job_bid import Bid, Outcome, needs_fewer_jobs
 from ...recipes.job_keys import FreeJob, JobKeys, Taken, is_lost, new_worker_id
-from ...recipes.job_rules import WORKER_LOST, RetryRules
+from ...recipes.job_rules import (
+    LOST_ATTEMPTS_BEFORE_DELAY,
+    WORKER_LOST,
+    RetryRules,
+    default_retry_delay,
+)
 from ...results import TxnResult
 from ...runtime import events
 from ...runtime.async_waiting import cleanup, shielded, sleep
@@ -120,7 +127,7 @@ class AsyncJobClaim:
                 outcome = bid.outcome(await self._commit(bid.txn()))
         if outcome.is_void and not bid.is_wide:
             await self._withdraw_last()  # a duplicate of the request may still be in flight
-        elif (taken := outcome.taken) is None or await self._fail_if_exhausted(taken):
+        elif (taken := outcome.taken) is None or await self._set_aside(taken):
             self._set_pending(None)
             return replace(outcome, taken=None)
         else:
@@ -158,6 +165,10 @@ class AsyncJobClaim:
             self._note_release()
             self._set_pending(None)
 
+    async def _set_aside(self, taken: Taken) -> bool:
+        """Do what the job's earlier workers could not, and return whether the job must not run."""
+        return await self._fail_if_exhausted(taken) or await self._postpone_if_crashing(taken)
+
     async def _fail_if_exhausted(self, taken: Taken) -> bool:
         """Dead-letter a job whose final worker could not, and return whether it was moved."""
         if self._rules.allows(taken.attempts):
@@ -169,6 +180,42 @@ class AsyncJobClaim:
             return False
         self._note_release()
         return True
+
+    async def _postpone_if_crashing(self, taken: Taken) -> bool:
+        """Delay a job that keeps killing its workers, and return whether it was delayed.
+
+        A worker that takes longer than the TTL to restart would otherwise never get past the job.
+        """
+        if taken.lost_attempts < LOST_ATTEMPTS_BEFORE_DELAY:
+            return False
+        attempts = taken.attempts - 1
+        try:
+            seconds = self._rules.seconds_after(attempts)
+        except Exception as error:  # raising it would fail every take() that meets this job
+            events.recipe_failing(self._description, f"retry_delay raised {error!r}")
+            seconds = default_retry_delay(attempts)
+        if not seconds:
+            return False
+        try:
+            due = environment.wall_time() + seconds
+            await self._commit(self._keys.postpone(taken, attempts, due))
+        except RequestTooLarge as error:
+            self._report_unmoved(error)
+            with suppress(LeaseNotFound):  # the delay is already over, so withdraw the bid
+                await self._postpone_in_place(taken, attempts, seconds, None)
+            await self._withdraw_last()
+        self._note_release()
+        return True
+
+    async def _postpone_in_place(
+        self, taken: Taken, attempts: int, delay_seconds: float, timeout_seconds: float | None
+    ) -> None:
+        """Delay a job that is too large to move, by claiming it for a lease that will expire."""
+        core, ttl = self._core, min(math.ceil(delay_seconds), MAX_TTL_SECONDS)
+        seconds = timeout_seconds or core.resolve_timeout()
+        timer = await core.run_operation(grant_until_known, ttl, seconds)
+        txn = self._keys.postpone_in_place(taken, attempts, timer.id)
+        await core.run_operation(commit_until_known, txn, seconds)
 
     # Releasing
 
@@ -225,13 +272,18 @@ class AsyncJobClaim:
     def _refund_or_release(self, taken: Taken) -> Txn:
         return self._keys.refund(taken) if self.may_refund else self._keys.release(taken)
 
-    async def release(self, move: Txn | None = None) -> None:
-        """Release the job, in the background if necessary. ``move`` optionally relocates it."""
+    async def release(self, move: Txn | None = None, delay_seconds: float = 0) -> None:
+        """Release the job, in the background if necessary.
+
+        Args:
+            move: A transaction that ends the claim, and may relocate the job.
+            delay_seconds: How long the job must not run if it is too large for that move.
+        """
         assert self.taken is not None
         candidates = [] if move is None else [move]
         if self._dedicated_ttl is None:  # with a dedicated lease, revoking it ends the claim
             candidates.append(self._keys.release(self.taken))
-        await self._release_with(candidates)
+        await self._release_with(candidates, delay_seconds)
 
     @shielded
     async def withdraw(self) -> None:
@@ -239,17 +291,19 @@ class AsyncJobClaim:
         await self._release_with([] if self._pending is None else [self._pending.withdrawal()])
 
     @cleanup
-    async def _release_with(self, candidates: list[Txn]) -> None:
+    async def _release_with(self, candidates: list[Txn], delay_seconds: float = 0) -> None:
         """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
         self._stop_checks()
         self._set_on_close((lambda: candidates[0]) if candidates else None)
         try:
             if candidates:
-                await self._give_up(candidates[0], core.backlog.timeout_seconds)
+                await self._commit_release(
+                    candidates[0], delay_seconds, core.backlog.timeout_seconds
+                )
         except BaseException as error:
             try:
-                core.backlog.add(partial(self._release_in_background, candidates))
+                core.backlog.add(partial(self._release_in_background, candidates, delay_seconds))
             except ClientClosed, RuntimeError:  # the event loop is closed, or no thread can start
                 await self._end_lease()  # stay registered, so that close() can still commit it
             if not isinstance(error, EtcdError):
@@ -259,12 +313,23 @@ class AsyncJobClaim:
         else:
             await self._finish()
 
-    async def _release_in_background(self, candidates: list[Txn]) -> None:
+    async def _release_in_background(self, candidates: list[Txn], delay_seconds: float) -> None:
         for txn in candidates:
             with unless_rejected():
-                await self._commit(txn)
+                await self._commit_release(txn, delay_seconds, None)
                 break
         await self._finish()
+
+    async def _commit_release(
+        self, txn: Txn, delay_seconds: float, timeout_seconds: float | None
+    ) -> None:
+        try:
+            await self._give_up(txn, timeout_seconds)
+        except RequestTooLarge as error:
+            if not delay_seconds or (taken := self.taken) is None:
+                raise
+            self._report_unmoved(error)
+            await self._postpone_in_place(taken, taken.attempts, delay_seconds, timeout_seconds)
 
     async def _give_up(self, txn: Txn, seconds: float | None) -> None:
         """Commit a transaction that ends the claim, unless the claim has ended with its lease."""

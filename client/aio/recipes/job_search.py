@@ -7,13 +7,15 @@ from typing import Final
 
 from ....base import environment
 from ...error_handler.retry_modes import is_outage
-from ...errors import CallError, Refused, WaitTimedOut
+from ...errors import CallError, Refused, RequestTooLarge, WaitTimedOut
+from ...keys import text_of
 from ...operations.txn import Txn, commit_until_known, delete, get, put
 from ...recipes.job_bid import Outcome, needs_fewer_jobs
 from ...recipes.job_contention import Contentions, Turn
 from ...recipes.job_keys import FreeJob, JobKeys
 from ...recipes.job_outlook import Outlook
 from ...results import RangeResult, TxnResult
+from ...runtime import events
 from ...runtime.async_waiting import sleep
 from ...runtime.clock import monotonic
 from ...streams.watch import EventType
@@ -59,6 +61,8 @@ class AsyncJobSearch:
         self._read_seconds = 0.0
         """The time that it last took to read the queue."""
         self._bidder = 0
+        self._unmovable: set[bytes] = set()
+        """The keys of due jobs that exceed the server's request limit. They must block no other."""
 
     async def run(self, deadline: float) -> None:
         """Claim the first job that is free and due, or wait for one."""
@@ -102,12 +106,12 @@ class AsyncJobSearch:
         # Not a transaction: etcd before 3.5.5 crashes when a read-only transaction is canceled.
         start = monotonic()
         claims = await self._kv.range(self._keys.claims, prefix=True, keys_only=True)
-        limit = len(claims) + max(self._contention.width, FIRST_JOBS)
+        limit = len(claims) + len(self._unmovable) + max(self._contention.width, FIRST_JOBS)
         head = await self._kv.range(
             *self._keys.not_done, keys_only=True, limit=limit, revision=claims.revision
         )
         self._read_seconds = monotonic() - start
-        return Outlook(self._keys, claims, head)
+        return Outlook(self._keys, claims, head, self._unmovable)
 
     async def _bid(self, outlook: Outlook, now: float | None) -> Outcome:
         """Bid for the first free jobs, and discard from the view those that have changed."""
@@ -134,17 +138,29 @@ class AsyncJobSearch:
     async def _admit_due(self, now: float) -> None:
         """Move all due jobs to the ready jobs, so that priorities apply across both."""
         limit, losses = DUE_JOBS, 0
-        while due := await self._kv.range(*self._keys.due_by(now), limit=limit):
+        start, end = self._keys.due_by(now)
+        while due := await self._kv.range(start, end, limit=limit):
             try:
                 is_moved = await self._commit(self._keys.admit(due))
             except Refused as error:
-                if len(due) == 1 or is_outage(error):
+                if len(due) > 1 and not is_outage(error):
+                    limit = len(due) // 2  # this server's request limits are below etcd's defaults
+                elif isinstance(error, RequestTooLarge):
+                    self._skip(due[0].key)
+                    start, limit = due[0].key + b"\0", DUE_JOBS
+                else:
                     raise
-                limit = len(due) // 2  # this server's request limits are below etcd's defaults
             else:
                 if due.more and not is_moved:  # leave the rest to the worker that moved these
                     losses += 1
                     await sleep(self._contention.backoff_seconds(losses))
+
+    def _skip(self, key: bytes) -> None:
+        self._unmovable.add(key)
+        events.recipe_failing(
+            f"queue {text_of(self._keys.prefix)}",
+            f"cannot move the due job {text_of(key)}; raise the server's --max-request-bytes",
+        )
 
     # Jobs that arrive
 

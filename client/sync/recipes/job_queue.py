@@ -1,6 +1,7 @@
 # Generated from client/aio/recipes/job_queue.py by client/regenerate.py: edit that file.
 """A distributed job queue with priorities, delays, retries and a dead-letter queue."""
 
+import sys
 from datetime import datetime
 from types import TracebackType
 from typing import Any, Self
@@ -20,6 +21,7 @@ from ...recipes.job_rules import (
     RetryRules,
     check_movable,
     checked_dedup_key,
+    default_retry_delay,
     delay_seconds,
     due_time,
     error_text,
@@ -49,7 +51,7 @@ class JobQueue:
         core: RecipeCore,
         name: KeyLike,
         max_attempts: int | None = None,
-        retry_delay: RetryDelay = 0,
+        retry_delay: RetryDelay | None = None,
     ) -> None:
         self._core = core
         self._kv = kv_of(core)
@@ -171,8 +173,7 @@ class JobQueue:
 
         A take that is canceled or fails uses no attempt, unless its lease expires before the client
         can withdraw the claim. If a worker dies during a job's last attempt, the next take moves
-        the job to :attr:`failed`. If a server with a low ``--max-request-bytes`` rejects the move
-        of a delayed job that is due, taking raises until you delete that job's key.
+        the job to :attr:`failed`.
 
         Args:
             ttl: TTL in seconds of a dedicated lease. If this process dies, the job is redelivered
@@ -327,7 +328,8 @@ class Job:
 
         Exiting ``with`` with an exception calls this. After its last attempt, the job moves
         to ``queue.failed`` instead. If etcd is unreachable, the job is returned in the background.
-        Exceptions from a ``retry_delay`` function propagate.
+        If a ``retry_delay`` function raises, the job gets the default delay and the exception
+        propagates. Called in an ``except`` block, this uses that exception as ``last_error``.
 
         Args:
             delay: Seconds until the job is due again. None uses the queue's ``retry_delay``.
@@ -335,7 +337,9 @@ class Job:
         Raises:
             InvalidArgument: The delay is not a finite, non-negative number.
         """
-        self._nack(None if delay is None else delay_seconds("delay", delay), GIVEN_BACK)
+        seconds = None if delay is None else delay_seconds("delay", delay)
+        handled = sys.exception()
+        self._nack(seconds, GIVEN_BACK if handled is None else handled)
 
     @shielded
     def fail(self, error: BaseException | str) -> None:
@@ -423,20 +427,29 @@ class Job:
         if self._claim.is_closing:  # the job probably failed because its client was closed
             self._claim.refund()
             return
-        move = None
-        try:
-            move = self._next_move(seconds, error)
-        finally:  # the application's retry_delay function may raise
-            self._claim.release(move)
-
-    def _next_move(self, seconds: float | None, error: BaseException | str) -> Txn | None:
-        """Return the transaction that moves the job after a failed attempt, or None to leave it."""
-        taken = self._taken
-        if not self._rules.allows(taken.attempts + 1):
-            return self._keys.fail(taken, taken.attempts, error_text(error))
+        keys, rules, taken = self._keys, self._rules, self._taken
+        default_seconds = default_retry_delay(taken.attempts)
+        if not rules.allows(taken.attempts + 1):
+            move = keys.fail(taken, taken.attempts, error_text(error))
+            self._claim.release(move, default_seconds)
+            return
         if seconds is None:
-            seconds = self._rules.seconds_after(taken.attempts)
-        return self._keys.postpone(taken, environment.wall_time() + seconds) if seconds else None
+            try:
+                seconds = rules.seconds_after(taken.attempts)
+            except BaseException:  # from the application's function
+                self._retry_after(default_seconds)
+                raise
+        self._retry_after(seconds)
+
+    def _retry_after(self, seconds: float) -> None:
+        keys, taken = self._keys, self._taken
+        if seconds:
+            due = environment.wall_time() + seconds
+            self._claim.release(keys.postpone(taken, taken.attempts, due), seconds)
+        elif self._rules.retry_delay == 0:  # a crash gets no delay either, so no note is needed
+            self._claim.release()
+        else:
+            self._claim.release(keys.retry_now(taken))
 
 
 __generated__ = True  # for runtime/reentrancy.py

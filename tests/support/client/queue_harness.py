@@ -36,7 +36,7 @@ class QueueHarness:
         self.fate: Callable[[Request], None] = self.core.answer
         self._ids = 0
 
-    def queue(self, max_attempts: int | None = None, retry_delay: Any = 0) -> AsyncJobQueue:
+    def queue(self, max_attempts: int | None = None, retry_delay: Any = None) -> AsyncJobQueue:
         return AsyncJobQueue(AsyncRecipeCore(self.core), "q", max_attempts, retry_delay)
 
     def put(self, value: str, delay: float | None = None, priority: int = 0) -> str:

@@ -53,7 +53,8 @@ class Leftovers(NamedTuple):
 @feature(pause_seconds=0.1)
 async def job_burst(etcd, this):
     """Add jobs for idle workers, or start workers on a backlog. The workers may share a lease."""
-    queue, random, name = etcd.queue("burst"), this.random, f"{this.id} worker"
+    queue = etcd.queue("burst", retry_delay=0)  # a failed job stays under its key, for the checks
+    random, name = this.random, f"{this.id} worker"
 
     async def produce():
         await queue.put(repr(this.start))

@@ -1,5 +1,6 @@
 """Job values, due times and retry rules."""
 
+import asyncio
 import json
 import math
 from datetime import UTC, date, datetime, timedelta, timezone
@@ -113,11 +114,35 @@ def test_attempts_and_delays() -> None:
 
 @pytest.mark.parametrize(
     ("limit", "delay", "field"),
-    [(0, 0, "max_attempts"), (True, 0, "max_attempts"), (1, None, "retry_delay")],
+    [(0, 0, "max_attempts"), (True, 0, "max_attempts"), (1, "1", "retry_delay")],
 )
 def test_invalid_retry_rules_are_rejected(limit: Any, delay: Any, field: str) -> None:
     with pytest.raises(InvalidArgument, match=field):
         RetryRules.of(limit, delay)
+
+
+def test_the_default_delay_doubles_up_to_a_cap() -> None:
+    delays = map(RetryRules.of(None, None).seconds_after, (1, 2, 3, 10, 11, 10**9))
+    assert list(delays) == [1, 2, 4, 512, 600, 600]
+
+
+def caused(error: BaseException, cause: BaseException) -> BaseException:
+    error.__cause__ = cause
+    return error
+
+
+@pytest.mark.parametrize(
+    ("error", "text"),
+    [
+        (ExceptionGroup("tasks", [ExceptionGroup("", [OSError("disk")])]), "OSError: disk"),
+        (ExceptionGroup("", [OSError(), OSError(), KeyError(1)]), "OSError; KeyError: 1"),
+        (caused(KeyError(1), ExceptionGroup("", [OSError()])), "KeyError: 1; caused by OSError"),
+        (caused(TimeoutError(), asyncio.CancelledError()), "TimeoutError"),
+        (caused(cycle := OSError(), caused(KeyError(), cycle)), "OSError; caused by KeyError"),
+    ],
+)
+def test_the_text_of_an_error_names_its_real_cause(error: BaseException, text: str) -> None:
+    assert error_text(error) == text
 
 
 def test_the_text_of_an_error() -> None:

@@ -183,7 +183,7 @@ def test_jobs_are_done_in_order(etcd: Any, direct: Client) -> None:
 
 
 def test_a_job_is_requeued_when_its_worker_fails(etcd: Any) -> None:
-    queue = etcd.queue("jobs")
+    queue = etcd.queue("jobs", retry_delay=0)
     queue.put('{"a": 1}')
     with pytest.raises(ZeroDivisionError), queue.take(ttl=60) as job:
         raise ZeroDivisionError

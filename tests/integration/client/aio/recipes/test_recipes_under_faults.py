@@ -170,7 +170,7 @@ async def test_a_canceled_worker_leaves_no_claim(server: LocalMember, direct: Cl
             taking.cancel()
             (result,) = await asyncio.gather(taking, return_exceptions=True)
             if not isinstance(result, BaseException):
-                await result.nack()
+                await result.nack(delay=0)
         async with etcd.queue("jobs").take(lease=lease, timeout=WAIT_SECONDS) as job:
             assert job.text == "x"
 

@@ -70,7 +70,7 @@ def test_a_worker_that_loses_a_whole_bid_takes_the_next_job(contended):
 
 
 def test_a_later_job_of_a_bid_comes_with_its_attempts(contended):
-    queue = contended.queue()
+    queue = contended.queue(retry_delay=0)
     first, second = contended.take(queue), contended.take(queue)
     contended.do(second.nack(delay=1))
     contended.do(first.nack())

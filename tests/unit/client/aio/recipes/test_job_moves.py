@@ -14,9 +14,9 @@ from etcd_pinwheel.client.errors import RequestTooLarge, WaitTimedOut
 from etcd_pinwheel.client.recipes.job_bid import Bid
 from etcd_pinwheel.client.recipes.job_keys import MAX_BYTES_MOVED, FreeJob
 from etcd_pinwheel.client.recipes.job_rules import GIVEN_BACK, WORKER_LOST
-from etcd_pinwheel.client.runtime.events import THROTTLE_SECONDS
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
+    LeaseGrantRequest,
     RangeRequest,
     TxnRequest,
 )
@@ -189,7 +189,7 @@ def test_a_late_copy_of_a_claim_that_had_to_wait_takes_nothing(harness: QueueHar
 
 ENDS: dict[str, tuple[Callable[[AsyncJob], Any], list[str]]] = {
     "done": (lambda job: job.done(), []),
-    "given back": (lambda job: job.nack(delay=0), ["jobs"]),
+    "given back": (lambda job: job.nack(delay=0), ["jobs", "notes"]),
     "delayed": (lambda job: job.nack(), ["later", "notes"]),
     "failed": (lambda job: job.fail("no"), ["failed.queue/jobs", "failed.queue/notes"]),
 }
@@ -243,30 +243,124 @@ def test_a_delay_is_kept_through_an_outage(harness: QueueHarness) -> None:
 @pytest.mark.parametrize(
     ("delay", "error"), [(lambda _: 1 / 0, ZeroDivisionError), (lambda _: "1", InvalidArgument)]
 )
-def test_a_failing_delay_function_does_not_strand_the_job(
+def test_the_default_delay_replaces_a_failing_delay_function(
     harness: QueueHarness, delay: Any, error: Any
 ) -> None:
     harness.put("x")
-    job = harness.take(harness.queue(5, delay))
+    queue = harness.queue(5, delay)
     with pytest.raises(error):
-        harness.leave(job, OSError())
-    assert harness.folders == ["jobs"]
+        harness.leave(harness.take(queue), OSError())
+    for _ in range(2):
+        harness.kill(harness.take(queue))
+    assert (harness.take(queue).attempts, round(harness.loop.now)) == (4, 1 + 4)
 
 
-def test_a_job_that_cannot_be_moved_stays(
-    harness: QueueHarness, logged: list[dict[str, Any]]
-) -> None:
+def test_a_nack_in_an_exception_handler_records_the_exception(harness: QueueHarness) -> None:
+    async def work() -> None:
+        async with queue.take(ttl=TTL) as job:
+            try:
+                int(job.text)
+            except ValueError:
+                await job.nack()
+
+    harness.put("x")
+    queue = harness.queue(1)
+    harness.do(work())
+    assert str(harness.take(queue.failed).last_error).startswith("ValueError: invalid literal")
+
+
+# Jobs that must not block the others
+
+
+@pytest.mark.parametrize("error", [None, OSError()])
+def test_a_failing_job_waits_longer_each_time(harness: QueueHarness, error: Any) -> None:
+    harness.put("bad")
+    harness.put("good")
+    queue, seen = harness.queue(), []
+    for _ in range(5):
+        job = harness.take(queue)
+        seen.append((job.text, round(harness.loop.now)))
+        if job.text == "good":
+            harness.leave(job)
+        else:
+            harness.leave(job, error) if error else harness.do(job.nack())
+    assert seen == [("bad", 0), ("good", 0), ("bad", 1), ("bad", 3), ("bad", 7)]
+
+
+def test_a_job_waits_after_two_crashes_in_a_row(harness: QueueHarness) -> None:
+    harness.put("poison")
+    harness.put("good")
+    queue, seen = harness.queue(), []
+    for _ in range(6):
+        job = harness.take(queue)
+        seen.append((job.text, job.attempts, round(harness.loop.now)))
+        harness.leave(job) if job.text == "good" else harness.kill(job)
+    assert seen[2] == ("good", 1, 0)
+    del seen[2]
+    assert [each[1:] for each in seen] == [(1, 0), (2, 0), (3, 2), (4, 2), (5, 10)]
+
+
+@pytest.mark.parametrize("retry_delay", [0, HOUR])
+def test_a_retry_without_a_delay_is_no_crash(harness: QueueHarness, retry_delay: float) -> None:
+    harness.put("x")
+    queue = harness.queue(None, retry_delay)
+    for _ in range(3):
+        harness.do(harness.take(queue).nack(delay=0))
+    harness.kill(harness.take(queue))
+    assert (harness.take(queue).attempts, harness.loop.now) == (5, 0)
+
+
+LARGE = "x" * 5000
+
+
+def limit_requests(harness: QueueHarness) -> None:
     def refuse_large(request: Request) -> None:
-        if request.message.ByteSize() < 5000:
+        if request.message.ByteSize() < len(LARGE):
             return harness.core.answer(request)
         return harness.core.fail(request, RequestTooLarge("too large", code=Code.INVALID_ARGUMENT))
 
-    harness.put("x" * 5000)
-    harness.fate, queue = refuse_large, harness.queue(1)
-    harness.leave(harness.take(queue, lease=harness.lease()), OSError())
-    harness.wait(THROTTLE_SECONDS)
-    assert harness.take(queue).attempts == 2
-    assert [line["event"] for line in logged] == ["recipe_failing"] * 2
+    harness.fate = refuse_large
+
+
+@pytest.mark.parametrize("shares_lease", [False, True])
+@pytest.mark.parametrize(
+    ("max_attempts", "crashes", "ttl"), [(None, 0, 30), (1, 0, 1), (None, 2, 30)]
+)
+def test_a_job_that_is_too_large_to_move_waits_in_place(
+    harness: QueueHarness,
+    logged: list[dict[str, Any]],
+    shares_lease: bool,
+    max_attempts: int | None,
+    crashes: int,
+    ttl: int,
+) -> None:
+    large_id, _ = harness.put(LARGE), harness.put("small")
+    limit_requests(harness)
+    queue = harness.queue(max_attempts, 30)
+    how = {"lease": harness.lease()} if shares_lease else {}
+    for _ in range(crashes):
+        harness.kill(harness.take(queue))
+    if not crashes:
+        harness.leave(harness.take(queue, **how), OSError())
+    assert harness.take(queue, **how).text == "small"
+    assert ttl in [each.TTL for each in harness.sent if isinstance(each, LeaseGrantRequest)]
+    assert [line["event"] for line in logged] == ["recipe_failing"]
+
+    harness.store.revoke(harness.store.keys[KEYS.claims + large_id.encode()].lease)
+    job = harness.take(queue, **how)
+    assert (job.text, job.attempts) == (LARGE, (crashes or 1) + 1)
+
+
+def test_due_jobs_that_are_too_large_to_move_are_skipped(
+    harness: QueueHarness, logged: list[dict[str, Any]]
+) -> None:
+    for _ in range(job_search.FIRST_JOBS + 1):
+        harness.put(LARGE, delay=1)
+    harness.put("small", delay=HOUR / 2)
+    limit_requests(harness)
+    assert harness.take(harness.queue()).text == "small"
+    assert len(harness.sent) < 300, "the worker does not poll"
+    assert "--max-request-bytes" in logged[0]["reason"]
 
 
 # Combined faults
