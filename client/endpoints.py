@@ -383,7 +383,11 @@ def is_local(url: str) -> bool:
     """Return whether a URL refers to the local machine."""
     if url.startswith(_UNIX):  # in unix://name:port, the whole is a file name
         return True
-    host = urlsplit(url).hostname or "localhost"
+    return is_local_host(urlsplit(url).hostname or "localhost")
+
+
+def is_local_host(host: str) -> bool:
+    """Return whether a name or an IP address refers to the local machine, without a lookup."""
     try:
         address = ip_address(host)
     except ValueError:

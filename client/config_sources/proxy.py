@@ -5,6 +5,7 @@ from urllib.parse import unquote, urlsplit
 lazy import base64
 
 from ..arguments import is_text
+from ..endpoints import is_local_host
 from ..errors import ConfigError
 
 
@@ -15,6 +16,11 @@ class Proxy:
     host: str
     port: int
     authorization: str = field(default="", repr=False)
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the proxy runs on this machine."""
+        return is_local_host(self.host)
 
 
 def parse_proxy(url: str) -> Proxy:
@@ -31,6 +37,9 @@ def parse_proxy(url: str) -> Proxy:
         raise ConfigError("proxy", problem)
     authorization = ""
     if parts.username is not None:
+        if "://" not in url and not is_local_host(host):
+            fixes = "write it with http:// to allow that, or use a proxy on this machine"
+            raise ConfigError("proxy", f"its password would be sent in plaintext; {fixes}")
         user = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
         authorization = base64.b64encode(user.encode()).decode()
     return Proxy(host, 80 if port is None else port, authorization)
