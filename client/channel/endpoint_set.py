@@ -15,7 +15,7 @@ from ..endpoints import (
 from ..errors import ConfigError
 from ..runtime import events
 from .channel import Channel
-from .plain_password import warn_plaintext_credentials
+from .plaintext import PlaintextGuard
 
 
 class EndpointSet[Setup]:
@@ -39,8 +39,7 @@ class EndpointSet[Setup]:
         self.configured = config.endpoints
         """The endpoints that the application chose last, which discovery may have replaced."""
         self._setups = {each: prepare(config, each) for each in config.endpoints}
-        self._warned = False
-        self._check_password(self.endpoints)
+        self.plaintext_guard = PlaintextGuard(config)
 
     def begin(self, channel: Channel) -> bool:
         """Start connecting, or return False if already started. Raises ClientClosed."""
@@ -57,9 +56,8 @@ class EndpointSet[Setup]:
             return True
 
     def read(self, given: EndpointLike | Iterable[EndpointLike]) -> tuple[Endpoint, ...]:
-        """Parse user-supplied endpoints and warn of plaintext credentials. Raises ConfigError."""
+        """Parse user-supplied endpoints. Raises ConfigError."""
         endpoints = isolated_endpoints(parse_endpoints(given, has_tls=self.config.has_tls))
-        self._check_password(endpoints)
         return tuple(map(resolve_endpoint, endpoints))
 
     def change(
@@ -79,12 +77,14 @@ class EndpointSet[Setup]:
                 return
             is_same = set(endpoints) == set(self.endpoints)
             setups = {each: self._prepare(self.config, each) for each in endpoints if not is_same}
-            self.configured = endpoints if why == "set" else self.configured
-            if is_same:
-                return
-            self._setups = {**self._setups, **setups}
-            if self._channel is not None:
-                self._channel.set_endpoints(endpoints, is_deliberate=why == "set")
+            with self.plaintext_guard.switching_to(endpoints):
+                self.configured = endpoints if why == "set" else self.configured
+                if is_same:
+                    self.endpoints = endpoints  # they may differ in their consent to plaintext
+                    return
+                self._setups = {**self._setups, **setups}
+                if self._channel is not None:
+                    self._channel.set_endpoints(endpoints, is_deliberate=why == "set")
             before, self.endpoints = self.endpoints, endpoints
             self._setups = setups
         events.endpoints_changed(_urls(before), _urls(endpoints), why)
@@ -96,7 +96,6 @@ class EndpointSet[Setup]:
         settings are then reused, and the next connection attempt reloads the files. Raises
         ConfigError if there are no earlier settings.
         """
-        self._check_password([endpoint])  # discovery contacts members before adding them
         last = self._setups.get(endpoint)
         try:
             setup = self._prepare(self.config, endpoint)
@@ -113,16 +112,6 @@ class EndpointSet[Setup]:
     def last_setups(self) -> dict[Endpoint, Setup]:
         """The settings of each endpoint, with the certificates that were loaded last."""
         return dict(self._setups)
-
-    def _check_password(self, endpoints: Iterable[Endpoint]) -> None:
-        """Warn once if the password or token would be sent in plaintext."""
-        config = self.config
-        secret = "password" if config.token is None else "token"
-        if self._warned or (config.username is None and config.token is None):
-            return
-        if exposed := [each.url for each in endpoints if each.in_the_open]:
-            warn_plaintext_credentials(exposed, secret)
-            self._warned = True
 
     def current_config(self) -> Config:
         """Return the client's configuration with its current endpoints."""
