@@ -5,8 +5,14 @@ from dataclasses import replace
 from typing import Any, Final
 
 from ..client.config import Config
-from ..client.config_sources.srv import DnsResolver, srv_names
-from ..client.endpoints import Endpoint, Tls, is_connection_url, split_endpoints
+from ..client.endpoints import (
+    Endpoint,
+    Tls,
+    is_connection_url,
+    split_endpoints,
+    with_plaintext_consent,
+)
+from ..client.errors import ConfigError
 
 _PLAIN_SETTING_BY_FLAG: Final = {
     "command_timeout": "timeout",
@@ -16,19 +22,30 @@ _PLAIN_SETTING_BY_FLAG: Final = {
     "auth_jwt_token": "token",
     "discovery_srv": "discovery_srv",
     "discovery_srv_name": "discovery_srv_name",
+    "cacert": "ca",
+    "cert": "cert",
+    "key": "key",
 }
-_TLS_SETTING_BY_FLAG: Final = {"cacert": "ca", "cert": "cert", "key": "key"}
 
 SETTING_BY_FLAG: Final = {
     "endpoints": "endpoints",
     "config": "config",
-    **_TLS_SETTING_BY_FLAG,
     "user": "username",
     "password": "password",
     **_PLAIN_SETTING_BY_FLAG,
     "keepalive_time": "keepalive_time",
+    "insecure_discovery": "insecure_discovery",
 }
 """Each flag that has a client setting."""
+
+ETCDCTL_COMMANDS: Final = frozenset(
+    {
+        *("get", "put", "del", "txn", "watch", "compaction", "lease", "lock", "elect"),
+        *("endpoint", "member", "move-leader", "alarm", "check", "defrag", "snapshot"),
+        *("make-mirror", "downgrade", "auth", "user", "role"),
+    }
+)
+"""The commands that etcdctl also has, and that keep its convention about plaintext."""
 
 MIN_KEEPALIVE_SECONDS: Final = 10.0
 """gRPC raises shorter keepalive intervals to this value, including etcdctl's default of 2 s."""
@@ -36,46 +53,45 @@ MIN_KEEPALIVE_SECONDS: Final = 10.0
 
 def settings_of(flags: Mapping[str, Any]) -> dict[str, Any]:
     """Return the client settings for the given flags."""
-    settings = _renamed(flags, _PLAIN_SETTING_BY_FLAG)
+    settings = {
+        name: flags[flag] for flag, name in _PLAIN_SETTING_BY_FLAG.items() if flags.get(flag)
+    }
     if (seconds := flags.get("keepalive_time")) is not None:
         settings["keepalive_time"] = max(seconds, MIN_KEEPALIVE_SECONDS) if seconds else None
-    tls = _renamed(flags, _TLS_SETTING_BY_FLAG)
-    if not flags.get("endpoints"):
-        return settings | tls
-    if is_connection_url(flags["endpoints"]):
-        return settings | tls | {"endpoints": flags["endpoints"]}
-    urls = dict.fromkeys(split_endpoints(flags["endpoints"]))
-    return settings | {"endpoints": [_endpoint(url, Tls(**tls) if tls else None) for url in urls]}
+    if (is_allowed := flags.get("insecure_discovery")) is not None:
+        settings["insecure_discovery"] = is_allowed
+    if (written := flags.get("endpoints")) and is_connection_url(written):
+        settings["endpoints"] = written
+    elif written:
+        settings["endpoints"] = [Endpoint(url) for url in dict.fromkeys(split_endpoints(written))]
+    return settings
 
 
 def with_tls(config: Config, flags: Mapping[str, Any]) -> Config:
-    """Enable TLS for the endpoints without a scheme, if a flag implies TLS.
+    """Enable TLS for discovery and for the endpoints without a scheme, if a flag implies TLS.
 
     This also applies to endpoints from the environment or a configuration file, and to the default.
+
+    Raises:
+        ConfigError: ``--insecure-transport=false`` contradicts an ``http://`` endpoint.
     """
-    if not (flags.get("insecure_skip_tls_verify") or flags.get("insecure_transport") is False):
+    requires_tls = flags.get("insecure_transport") is False
+    if not (requires_tls or flags.get("insecure_skip_tls_verify")):
         return config
-    secured = (
-        each if each.secure or each.scheme_given else Endpoint(each.target, Tls())
-        for each in config.endpoints
-    )
-    return replace(config, endpoints=tuple(secured))
+    if config.discovery_srv is not None:
+        return replace(config, insecure_discovery=False)
+    endpoints = []
+    for each in config.endpoints:
+        if requires_tls and each.scheme_given and each.url.startswith("http:"):
+            problem = f"{each.url} is plaintext, but --insecure-transport=false requires TLS"
+            raise ConfigError("endpoints", f"{problem}; use https://, or remove the flag")
+        endpoints.append(each if each.secure or each.scheme_given else Endpoint(each.target, Tls()))
+    return replace(config, endpoints=tuple(endpoints))
 
 
-def with_secure_discovery(config: Config) -> Config:
-    """Restrict DNS discovery to the SRV records of TLS endpoints."""
-    if config.discovery_srv is None:
-        return config
-    if (resolve := config.srv_resolver) is None:
-        return replace(config, srv_resolver=DnsResolver(config.connect_timeout, only_tls=True))
-    secure, _ = srv_names(config.discovery_srv, config.discovery_srv_name)
-    return replace(config, srv_resolver=lambda name: resolve(name) if name == secure else ())
-
-
-def _renamed(flags: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, Any]:
-    return {setting: flags[flag] for flag, setting in names.items() if flags.get(flag)}
-
-
-def _endpoint(url: str, tls: Tls | None) -> Endpoint:
-    """Build an endpoint. Its scheme selects TLS or plaintext. Without a scheme, the flags do."""
-    return Endpoint(url, None if url.startswith(("http://", "unix:")) else tls)
+def with_plaintext_allowed(config: Config) -> Config:
+    """Follow etcdctl, which sends credentials to any plaintext endpoint or SRV record."""
+    if config.discovery_srv is not None and config.insecure_discovery is None:
+        return replace(config, insecure_discovery=True)
+    endpoints = tuple(with_plaintext_consent(each, True) for each in config.endpoints)
+    return replace(config, endpoints=endpoints)

@@ -124,7 +124,8 @@ def _endpoint_options() -> list[click.Option]:
         _option(["--discovery-srv-name"], metavar="NAME", help="Suffix of the SRV service name."),
         _flag(
             ["--insecure-discovery"],
-            help="Pass --insecure-discovery=false to discover only TLS endpoints.",
+            help="Allow credentials for plaintext SRV records, as etcdctl's commands do by default."
+            " Pass --insecure-discovery=false to discover only TLS endpoints.",
         ),
     ]
 

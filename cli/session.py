@@ -12,9 +12,16 @@ import click
 from ..client.config import Config, Resolved, resolve, resolve_config
 from ..client.config_sources.precedence import citing
 from ..client.config_sources.source import Source
+from ..client.endpoints import Endpoint
 from ..client.sync.client import Client
 from . import passwords
-from .connection import SETTING_BY_FLAG, settings_of, with_secure_discovery, with_tls
+from .connection import (
+    ETCDCTL_COMMANDS,
+    SETTING_BY_FLAG,
+    settings_of,
+    with_plaintext_allowed,
+    with_tls,
+)
 from .flags import flag_variables, is_etcdctl
 from .limits import RequestSizeLimit
 from .local_policy import allow_local_import
@@ -33,8 +40,11 @@ class Session:
         *,
         decorate: bool = True,
         variables: Mapping[str, str] | None = None,
+        allows_plaintext: bool = False,
     ) -> None:
         self.flags = flags
+        self._allows_plaintext = allows_plaintext
+        """Whether credentials may go in plaintext to endpoints without ``http://``."""
         self.variables = variables or {}
         """The ``ETCDCTL_*`` variable of each flag that comes from one."""
         self.out = Output(
@@ -79,17 +89,22 @@ class Session:
         config = self._resolved.config
         allow_local_import(config.balancer)
         config = with_tls(config, self.flags)
-        if self.flags.get("insecure_discovery") is False:
-            config = with_secure_discovery(config)
-        if not self.flags.get("insecure_skip_tls_verify"):
-            return config
-        requires_tls = self.flags.get("insecure_transport") is False
-        return pin_server_certificates(config, may_lack_tls=not requires_tls)
+        if self.flags.get("insecure_skip_tls_verify"):
+            config = pin_server_certificates(config)
+        return self._with_convention(config)
+
+    def _with_convention(self, config: Config) -> Config:
+        return with_plaintext_allowed(config) if self._allows_plaintext else config
 
     @cached_property
     def etcd(self) -> Client:
         """The client for the cluster. It is closed when the command ends."""
         return self.client_at(self.config)
+
+    @cached_property
+    def endpoints(self) -> tuple[Endpoint, ...]:
+        """The configured endpoints, or else those in DNS."""
+        return self.config.endpoints or self.etcd.sync_endpoints()
 
     def client_at(self, config: Config) -> Client:
         """Return a client for other endpoints of this cluster, with the request size limit."""
@@ -101,7 +116,7 @@ class Session:
     def client(self, config: Config) -> Client:
         """Return a client for any cluster. It is closed when the command ends."""
         self.log()
-        return self._exit_stack.enter_context(Client(config=config))
+        return self._exit_stack.enter_context(Client(config=self._with_convention(config)))
 
     def log(self) -> None:
         """Enable debug logs if ``--debug`` is set."""
@@ -127,8 +142,14 @@ def with_session[**P, R](command: Callable[Concatenate[Session, P], R]) -> Calla
     def run(*args: P.args, **kwargs: P.kwargs) -> R:
         context = click.get_current_context()
         flags, variables = context.ensure_object(dict), flag_variables(context)
-        # Scripts also parse etcdctl's output on a terminal, as with `kubectl exec -it`.
-        with Session(flags, decorate=not is_etcdctl(), variables=variables) as session:
+        session = Session(
+            flags,
+            # Scripts also parse etcdctl's output on a terminal, as with `kubectl exec -it`.
+            decorate=not is_etcdctl(),
+            variables=variables,
+            allows_plaintext=context.find_root().invoked_subcommand in ETCDCTL_COMMANDS,
+        )
+        with session:
             return command(session, *args, **kwargs)
 
     return update_wrapper(run, command)

@@ -19,12 +19,8 @@ from ..client.transport.certificates import read_certificates
 from .exits import Failure
 
 
-def pin_server_certificates(config: Config, *, may_lack_tls: bool = False) -> Config:
+def pin_server_certificates(config: Config) -> Config:
     """Return a configuration that trusts the certificates that the servers present now.
-
-    Args:
-        config: The client configuration.
-        may_lack_tls: Whether an endpoint without a scheme may fall back to plaintext.
 
     Raises:
         Failure: A certificate is unusable, or the endpoints come from DNS discovery.
@@ -32,14 +28,16 @@ def pin_server_certificates(config: Config, *, may_lack_tls: bool = False) -> Co
     if config.discovery_srv is not None:
         raise Failure("--insecure-skip-tls-verify requires --endpoints instead of DNS discovery")
     with threads(len(config.endpoints)) as pool:  # in parallel, since each may time out
-        pinned = tuple(pool.map(lambda each: _pin(each, config, may_lack_tls), config.endpoints))
+        pinned = tuple(pool.map(lambda each: _pin(each, config), config.endpoints))
     return replace(config, endpoints=pinned, ca=None, cert=None, key=None, server_name=None)
 
 
-def _pin(endpoint: Endpoint, config: Config, may_lack_tls: bool) -> Endpoint:
+def _pin(endpoint: Endpoint, config: Config) -> Endpoint:
     tls = config.tls_of(endpoint)
-    if tls is None or endpoint.url.startswith("unixs:"):
+    if tls is None:
         return endpoint
+    if endpoint.url.startswith("unixs:"):
+        return Endpoint(endpoint.url, tls)
     if endpoint not in isolated_endpoints((endpoint,)):  # the client will use a test server instead
         return endpoint
     address = endpoint.url if endpoint.scheme_given else endpoint.target
@@ -49,11 +47,6 @@ def _pin(endpoint: Endpoint, config: Config, may_lack_tls: bool) -> Endpoint:
     except ssl.SSLCertVerificationError as error:
         problem = f"{endpoint.url}: the certificate is unusable even without verification"
         raise Failure(f"{problem}: {error.verify_message}") from None
-    except _NoHandshake:
-        # If this was only a busy TLS server, no password is sent in plaintext, because the client
-        # waits for the server's HTTP/2 settings before its first call.
-        if may_lack_tls and tls == Tls() and not endpoint.scheme_given:
-            return Endpoint(address)
     except OSError:  # the server is down or its TLS is broken; the client fails over or reports it
         pass
     else:
@@ -86,30 +79,16 @@ def _context(tls: Tls) -> ssl.SSLContext:
     return context
 
 
-class _NoHandshake(Exception):
-    """A server that accepts connections but shows no sign of TLS."""
-
-
 def _connect(endpoint: Endpoint, context: ssl.SSLContext, timeout_seconds: float) -> ssl.SSLSocket:
-    """Connect with TLS. Raises OSError, or _NoHandshake if the server may be plaintext."""
+    """Connect with TLS. Raises OSError."""
     host, _, port = endpoint.target.rpartition(":")
     host = host.strip("[]")
     plain = socket.create_connection((host, int(port)), timeout_seconds)
     try:
         return context.wrap_socket(plain, server_hostname=tls_name(host))
-    except BaseException as error:
+    except BaseException:
         plain.close()
-        if _suggests_plaintext(error):
-            raise _NoHandshake from error
         raise
-
-
-def _suggests_plaintext(error: BaseException) -> bool:
-    """Return whether a handshake error suggests a plaintext server. A TLS alert never does."""
-    if isinstance(error, ssl.SSLError):
-        reasons = ("UNEXPECTED_EOF_WHILE_READING", "WRONG_VERSION_NUMBER")
-        return isinstance(error, ssl.SSLEOFError) or error.reason in reasons
-    return isinstance(error, ConnectionError | TimeoutError)
 
 
 def _valid_name(fields: Any) -> str:

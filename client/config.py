@@ -101,6 +101,9 @@ class Config:
     """The domain whose DNS SRV records list the members. It replaces ``endpoints``."""
     discovery_srv_name: str | None = None
     """The suffix of the SRV service name, without its dash."""
+    insecure_discovery: bool | None = None
+    """Whether to use plaintext SRV records if the domain has no TLS records. None uses them only
+    for a client without credentials."""
     srv_resolver: SrvResolver | None = None
     """The function that resolves SRV records. None uses dnspython."""
     sync_interval: float | None = None
@@ -237,6 +240,9 @@ class Config:
                 raise ConfigError(name, problem)
         if not isinstance(self.batch_reads, bool):
             raise ConfigError("batch_reads", f"must be True or False; got {self.batch_reads!r}")
+        if not isinstance(self.insecure_discovery, bool | None):
+            problem = f"must be True, False or None; got {self.insecure_discovery!r}"
+            raise ConfigError("insecure_discovery", problem)
         if type(self.max_receive_bytes) is not int or not 0 < self.max_receive_bytes < 2**31:
             raise ConfigError("max_receive_bytes", "must be a positive integer below 2**31")
         if type(self.max_concurrent_retries) is not int or self.max_concurrent_retries < 1:
@@ -391,6 +397,7 @@ class Settings(TypedDict, total=False):
 
     discovery_srv: str | None
     discovery_srv_name: str | None
+    insecure_discovery: bool | None
     srv_resolver: SrvResolver | None
     sync_interval: Duration | None
     balancer: "str | BalancingPolicy"

@@ -5,6 +5,7 @@ The accepted forms are ``host:port``, ``host`` (port 2379), ``http://host:port``
 ``unixs://path`` (TLS).
 
 As in etcdctl, an endpoint without a scheme uses TLS only if it or the client has TLS settings.
+Credentials go to another machine in plaintext only if the endpoint is written with ``http://``.
 """
 
 import os
@@ -92,7 +93,8 @@ class Endpoint:
     tls: Tls | None = None
     """The endpoint's own TLS settings. With None, a TLS endpoint uses the client's settings."""
     scheme_given: bool = field(init=False, repr=False, compare=False)
-    """Whether the URL had an explicit scheme, which then determines whether TLS is used."""
+    """Whether the application chose the scheme, which then determines whether TLS is used. An
+    explicit ``http://`` also allows credentials in plaintext."""
     zone: str | None = field(default=None, kw_only=True, repr=False)
     """The member's availability zone, or None if it is unknown."""
     labels: Mapping[str, str] = field(default_factory=dict, kw_only=True, repr=False, hash=False)
@@ -167,6 +169,15 @@ def resolve_endpoint(endpoint: Endpoint) -> Endpoint:
     for name, value in changes.items():
         object.__setattr__(resolved, name, value)
     return resolved
+
+
+def with_plaintext_consent(endpoint: Endpoint, has_consent: bool) -> Endpoint:
+    """Return a plaintext TCP endpoint as if it were written with, or without, ``http://``."""
+    if not endpoint.url.startswith("http:"):
+        return endpoint
+    marked = copy(endpoint)
+    object.__setattr__(marked, "scheme_given", has_consent)
+    return marked
 
 
 def resolved_socket(endpoint: Endpoint) -> str:

@@ -3,14 +3,12 @@
 import asyncio
 import logging
 import random
-import warnings
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import Final, cast
 
 from ...base import environment
-from ...client.channel.plain_password import InsecurePasswordWarning
 from ...server_stub.race import completes
 from ...server_stub.simulation.capacity import Capacity
 from ...server_stub.simulation.cluster import SimulatedCluster
@@ -63,8 +61,7 @@ def _capacity(scenario: Scenario) -> Capacity | None:
 @contextmanager
 def _quiet_and_seeded(seed: int) -> Iterator[None]:
     """Keep the members' logs out of the report, and seed ``random`` for custom policies."""
-    with ExitStack() as stack, warnings.catch_warnings():
-        warnings.simplefilter("ignore", InsecurePasswordWarning)
+    with ExitStack() as stack:
         stack.callback(logging.disable, logging.root.manager.disable)
         logging.disable()
         stack.callback(random.setstate, random.getstate())

@@ -1,16 +1,17 @@
 """Fan-out of a request to each of ``--endpoints``, or to every member with ``--cluster``."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from ...client.advertised import usable_endpoints
 from ...client.config import Config
 from ...client.endpoints import Endpoint, is_connection_url
 from ...client.errors import EtcdError
 from ...client.runtime.thread_pool import threads
 from ...client.sync.client import Client
-from ...protos.etcdserverpb import MemberListRequest
+from ...protos.etcdserverpb import Member, MemberListRequest
 from ...protos.rpcs import CLUSTER_MEMBER_LIST
 from ..exits import Failure, failure_reason
 from ..output import stderr
@@ -24,7 +25,7 @@ class Members:
     """The members that a command calls, identified by their endpoints as the user wrote them."""
 
     def __init__(self, session: Session, *, cluster: bool) -> None:
-        """Select the configured endpoints or, with ``cluster``, all advertised client URLs."""
+        """Select the configured endpoints or, with ``cluster``, the usable advertised URLs."""
         self.etcd: Client = session.etcd
         if cluster:
             self.endpoints = _advertised_urls(session)
@@ -32,10 +33,9 @@ class Members:
         elif (written := session.flags.get("endpoints")) and not is_connection_url(written):
             self.endpoints = [each.strip() for each in written.split(",") if each.strip()]
         else:
-            known = session.config.endpoints or session.etcd.sync_endpoints()
             self.endpoints = [
                 each.url.removeprefix("http://") if each.scheme_given else each.target
-                for each in known
+                for each in session.endpoints
             ]
         self.last_error: EtcdError | None = None
         """The error of the last member whose call failed."""
@@ -73,23 +73,46 @@ class Members:
             stderr.notice(f"Failed to {action} {endpoint} ({failure_reason(error)})")
 
 
+def usable_urls(session: Session, member: Member) -> list[str]:
+    """Return a member's client URLs, without those that would drop the session's TLS."""
+    return [url for url in member.clientURLs if _usable_endpoints(session, [url])]
+
+
+def why_unusable(member: Member) -> str:
+    """Explain why a member has no :func:`usable_urls`."""
+    if not member.clientURLs:
+        return f"{member.name} advertises no client URL"
+    return f"{member.name} advertises only {', '.join(member.clientURLs)}, but TLS is required"
+
+
 def config_for(session: Session, urls: list[str]) -> Config:
-    """Return the session's configuration for other endpoints of the same cluster."""
+    """Return the session's configuration for :func:`usable_urls` of the same cluster."""
     config = session.config
-    tls = config.tls_of(config.endpoints[0]) if config.endpoints else None
+    tls = next(filter(None, map(config.tls_of, config.endpoints)), None)
     skips_verify = session.flags.get("insecure_skip_tls_verify")
     if tls is not None and skips_verify:  # the current CA is one member's own certificate
         tls = replace(tls, ca=None, server_name=None)
-    endpoints = tuple(Endpoint(url, tls if url.startswith("https:") else None) for url in urls)
+    endpoints = tuple(
+        Endpoint(each.url, tls) if each.secure else each
+        for each in _usable_endpoints(session, urls)
+    )
     config = replace(config, endpoints=endpoints, discovery_srv=None)
     return pin_server_certificates(config) if skips_verify else config
 
 
+def _usable_endpoints(session: Session, urls: Iterable[str]) -> list[Endpoint]:
+    return usable_endpoints(urls, session.endpoints, has_tls=session.config.has_tls)
+
+
 def _advertised_urls(session: Session) -> list[str]:
-    """Return the client URLs of all members that have started."""
+    """Return the usable client URLs of all members that have started."""
     request = MemberListRequest(linearizable=True)
-    members = session.etcd.call(CLUSTER_MEMBER_LIST, request).members
-    urls = list(dict.fromkeys(url for member in members for url in member.clientURLs))
+    urls: list[str] = []
+    for member in session.etcd.call(CLUSTER_MEMBER_LIST, request).members:
+        usable = usable_urls(session, member)
+        if member.clientURLs and not usable:  # without it, the result would look complete
+            raise Failure(f"{why_unusable(member)}; omit --cluster, and list --endpoints instead")
+        urls += usable
     if not urls:
         raise Failure("no member advertises a client URL; omit --cluster")
-    return urls
+    return list(dict.fromkeys(urls))

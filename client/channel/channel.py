@@ -25,7 +25,7 @@ from ...balancers.timing import OVERLOAD_SECONDS
 from ...base import environment
 from ..endpoints import Endpoint, configured_url
 from ..error_handler.hedge_policy import HedgePolicy
-from ..errors import ClientClosed, ClientForked
+from ..errors import ClientClosed, ClientForked, ConfigError
 from ..runtime import events, forks
 from ..runtime.clock import monotonic
 from ..runtime.dispatcher import Dispatcher
@@ -119,6 +119,8 @@ class Channel:
         """The last exception that the balancer raised for an event."""
         self.missing = ""
         """The reason why discovery has not found any endpoints yet."""
+        self.missing_error: ConfigError | None = None
+        """That reason, if it lies in the client's settings, so that calls should not wait."""
         _channels.add(self)
 
     def set_endpoints(self, endpoints: Iterable[Endpoint], *, is_deliberate: bool = False) -> None:
@@ -131,8 +133,11 @@ class Channel:
             self.pool.set_endpoints(tuple(endpoints), is_deliberate=is_deliberate)
         self.dispatcher.publish()
 
-    def set_missing(self, reason: str) -> None:
-        self.missing = reason
+    def set_missing(self, reason: str, error: ConfigError | None = None) -> None:
+        """Record why discovery has failed. With ``error``, calls that lack an endpoint raise it."""
+        self.missing, self.missing_error = reason, error
+        if error is not None:
+            self.dispatcher.publish()
 
     # Calls
 

@@ -20,6 +20,10 @@ _SECRET_BY_HEADER: Final = {
     "authorization": "authorization header",
     "proxy-authorization": "proxy-authorization header",
 }
+_FIXES: Final = "write the endpoints with https:// for TLS, or with http:// to allow plaintext"
+_SRV_FIXES: Final = (
+    "publish _etcd-client-ssl records for TLS, or set insecure_discovery=True to allow plaintext"
+)
 
 
 class PlaintextGuard:
@@ -28,9 +32,14 @@ class PlaintextGuard:
     Endpoints and secrets can both arrive after the client is created, and whichever comes second
     raises ConfigError. So no request, stream or background check has to be inspected when it is
     sent. Once a secret is admitted, it counts for good, because a lease or a watch may hold it.
+
+    Args:
+        config: The client's settings. ConfigError is raised if they already expose a secret.
+        fixes: The advice in an error, for a driver that has its own way to choose the scheme.
     """
 
-    def __init__(self, config: Config) -> None:
+    def __init__(self, config: Config, fixes: str = _FIXES) -> None:
+        self._fixes = fixes
         self._is_simulated = environment.current().is_simulated
         self._is_proxied = _has_remote_proxy(config)
         self._uses_srv = config.discovery_srv is not None
@@ -74,13 +83,8 @@ class PlaintextGuard:
             return
         problem = f"the {secret} would be sent in plaintext to {', '.join(exposed)}"
         if is_discovered and self._uses_srv:
-            fixes = (
-                "publish _etcd-client-ssl records for TLS, or set insecure_discovery=True to allow"
-                " plaintext"
-            )
-            raise ConfigError("discovery_srv", f"{problem}; {fixes}")
-        fixes = "write the endpoints with https:// for TLS, or with http:// to allow plaintext"
-        raise ConfigError("endpoints", f"{problem}; {fixes}")
+            raise ConfigError("discovery_srv", f"{problem}; {_SRV_FIXES}")
+        raise ConfigError("endpoints", f"{problem}; {self._fixes}")
 
     def _lacks_consent(self, endpoint: Endpoint) -> bool:
         if self._is_simulated:  # nothing leaves the process

@@ -58,6 +58,10 @@ def _boolean(text: str) -> bool:
     return text.lower() == "true"
 
 
+def _optional_boolean(text: str) -> bool:
+    return _boolean(text)
+
+
 def _endpoints(text: str) -> Any:
     """Parse a JSON list. Any other text is a connection URL or has comma-separated addresses."""
     if not text.lstrip().startswith("[") or re.match(_IPV6_HOST, text):
@@ -93,6 +97,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "endpoints": _endpoints,
     "discovery_srv": _optional_string,
     "discovery_srv_name": _optional_string,
+    "insecure_discovery": _optional_boolean,
     "srv_resolver": _unsupported,
     "sync_interval": _optional_duration,
     "balancer": str,
@@ -144,7 +149,7 @@ DURATIONS: Final = (
 def parse_texts(texts: Mapping[str, str], label: Callable[[str], str] = str) -> dict[str, Any]:
     """Parse settings that were written as text.
 
-    An empty value leaves an optional string unset, as it does for etcd's own variables.
+    An empty value leaves an optional string or boolean unset, as it does for etcd's own variables.
 
     Args:
         texts: The text of each setting, by name.
@@ -157,7 +162,7 @@ def parse_texts(texts: Mapping[str, str], label: Callable[[str], str] = str) -> 
     for name, text in texts.items():
         if name not in _PARSERS:
             raise ConfigError(label(name), f"no such setting; {what_is_meant(name, texts, NAMES)}")
-        if text or _PARSERS[name] is not _optional_string:
+        if text or _PARSERS[name] not in (_optional_string, _optional_boolean):
             try:
                 settings[name] = _PARSERS[name](text)
             except ValueError as error:

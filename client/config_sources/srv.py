@@ -6,7 +6,8 @@ The record names are the same as etcd's: ``_etcd-client-ssl._tcp.<domain>`` for 
 """
 
 from collections.abc import Callable, Iterable
-from typing import Any, Final, NamedTuple, TypeAlias
+from contextlib import suppress
+from typing import Any, NamedTuple, TypeAlias
 
 lazy from dns import resolver as dns
 lazy from dns.rdtypes.ANY import CNAME, SOA
@@ -16,8 +17,6 @@ from ...base import environment
 from ...base.extras import install
 from ..endpoints import Endpoint
 from ..errors import ConfigError
-
-_TLS_SERVICE: Final = "_etcd-client-ssl"
 
 
 class SrvRecord(NamedTuple):
@@ -51,7 +50,7 @@ the client reports the error and keeps its current endpoints.
 def srv_names(domain: str, service: str | None) -> tuple[str, str]:
     """Return a domain's SRV names for TLS and for plaintext, in that order."""
     suffix = f"-{service}" if service else ""
-    return f"{_TLS_SERVICE}{suffix}._tcp.{domain}", f"_etcd-client{suffix}._tcp.{domain}"
+    return f"_etcd-client-ssl{suffix}._tcp.{domain}", f"_etcd-client{suffix}._tcp.{domain}"
 
 
 def records_of(resolved: Iterable[Iterable[Any]]) -> list[SrvRecord]:
@@ -70,24 +69,20 @@ def _record(given: Iterable[Any]) -> SrvRecord:
     return record
 
 
-def endpoints_of(secure: Iterable[SrvRecord], plain: Iterable[SrvRecord]) -> tuple[Endpoint, ...]:
-    """Convert records to endpoints, TLS first, with each group sorted by priority and weight.
+def endpoints_of(records: Iterable[SrvRecord], scheme: str) -> tuple[Endpoint, ...]:
+    """Convert records to endpoints, sorted by priority and weight.
 
-    An address in both groups uses TLS. Invalid addresses are skipped, as is the target ``.``, which
-    means that the service is not available.
+    Invalid addresses are skipped, as is the target ``.``, which means that the service is not
+    available.
     """
-    chosen: dict[str, Endpoint] = {}
-    for scheme, records in (("https", secure), ("http", plain)):
-        for record in sorted(records, key=_rank):
-            host = record.host.rstrip(".")
-            try:
-                endpoint = Endpoint(
-                    f"{scheme}://{f'[{host}]' if ':' in host else host}:{record.port}"
-                )
-            except ConfigError:
-                continue
-            chosen.setdefault(endpoint.target, endpoint)
-    return tuple(chosen.values())
+    endpoints = []
+    for record in sorted(records, key=_rank):
+        host = record.host.rstrip(".")
+        if ":" in host:
+            host = f"[{host}]"
+        with suppress(ConfigError):
+            endpoints.append(Endpoint(f"{scheme}://{host}:{record.port}"))
+    return tuple(dict.fromkeys(endpoints))
 
 
 def _rank(record: SrvRecord) -> tuple[int, int, str, int]:
@@ -100,16 +95,9 @@ class DnsResolver:
     Args:
         timeout_seconds: The time limit of one lookup.
         nameserver: The ``(address, port)`` to query instead of the system's name servers.
-        only_tls: Whether to ignore the records of plaintext endpoints.
     """
 
-    def __init__(
-        self,
-        timeout_seconds: float,
-        nameserver: tuple[str, int] | None = None,
-        *,
-        only_tls: bool = False,
-    ) -> None:
+    def __init__(self, timeout_seconds: float, nameserver: tuple[str, int] | None = None) -> None:
         environment.reject_in_simulation("an SRV lookup", "set srv_resolver or endpoints")
         try:
             # Import now what a lookup needs. dnspython imports each record type on first use, and
@@ -122,12 +110,9 @@ class DnsResolver:
             ) from error
         self._timeout_seconds = timeout_seconds
         self._nameserver = nameserver
-        self._only_tls = only_tls
 
     def __call__(self, name: str) -> list[SrvRecord]:
         """Return the records of exactly this name."""
-        if self._only_tls and not name.startswith(_TLS_SERVICE):
-            return []
         resolver = dns.Resolver(configure=self._nameserver is None)
         if self._nameserver is not None:
             resolver.nameservers, resolver.port = [self._nameserver[0]], self._nameserver[1]

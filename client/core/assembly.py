@@ -87,6 +87,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         policy.table,
         policy.retry_rule(backoff),
         options,
+        plaintext_guard=runtime.endpoint_set.plaintext_guard,
         clock=request_clock(),
         interceptors=config.interceptors,
         telemetry=telemetry,

@@ -1,6 +1,5 @@
 """The core of a client: what its namespaces, views and recipes use to reach etcd."""
 
-import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
@@ -13,7 +12,6 @@ from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
 from ..channel.history import Change, History
-from ..channel.plain_password import InsecurePasswordWarning
 from ..channel.subchannel import Runtime
 from ..config import Config
 from ..errors import CallError, ClientClosed, LeaseNotFound, NotSent, TimedOut
@@ -108,9 +106,7 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
 
     def duplicate(self, config: Config) -> Self:
         """Create another core for the same client, with its own connections."""
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore", InsecurePasswordWarning)  # the first core has warned
-            return self.of(config)
+        return self.of(config)
 
     def begin(self) -> None:
         """Start connecting. Raises ClientClosed."""

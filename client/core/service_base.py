@@ -81,6 +81,8 @@ class Configurable[AnyCore: ClientCore[Any]](ServiceBase[AnyCore]):
         Raises:
             InvalidArgument: An option is invalid, or ``metadata`` holds an etcd token although the
                 client has credentials.
+            ConfigError: ``metadata`` holds a token or an authorization header, which would go in
+                plaintext to a remote endpoint that is not written with ``http://``.
         """
         core = self._core
         view = self._copy()

@@ -2,28 +2,40 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
+from ..channel.plaintext import PlaintextGuard
+from ..config import Config, resolve_config
 from ..config_sources.schema import parse_duration
 from ..endpoints import is_connection_url
 from ..errors import ConfigError
 from ..operations.lease import MAX_TTL_SECONDS
 
+_PROTOCOL_FIXES: Final = "set protocol=https for TLS, or protocol=http to allow plaintext"
 
-def endpoints_of(hosts: str | None, protocol: str | None) -> dict[str, Any]:
-    """Convert comma-separated hosts to the ``endpoints`` setting. Raises ConfigError.
 
-    Without hosts or a protocol the result is empty, so that environment variables apply.
+def client_config(hosts: str | None, protocol: str | None, settings: Mapping[str, Any]) -> Config:
+    """Return the configuration for comma-separated hosts. Raises ConfigError.
+
+    Without hosts or a protocol, the endpoints come from environment variables.
     """
     if protocol is not None and protocol.lower() not in ("http", "https"):
         raise ConfigError("protocol", f"must be 'http' or 'https'; got {protocol!r}")
-    if not hosts and not protocol:
-        return {}
     if hosts and is_connection_url(hosts):
-        return {"endpoints": hosts}
-    found = [host.strip() for host in (hosts or "localhost").split(",")]
-    urls = [f"{protocol}://{host}" if protocol and "://" not in host else host for host in found]
-    return {"endpoints": urls}
+        config = resolve_config(arguments={**settings, "endpoints": hosts})
+    elif hosts or protocol:
+        found = [host.strip() for host in (hosts or "localhost").split(",")]
+        urls = [
+            f"{protocol}://{each}" if protocol and "://" not in each else each for each in found
+        ]
+        config = resolve_config(arguments={**settings, "endpoints": urls})
+        PlaintextGuard(config, _PROTOCOL_FIXES)  # the client's advice would not fit a driver's URL
+    else:
+        return resolve_config(arguments=settings)
+    plaintext = [each.url for each in config.endpoints if each.url.startswith("http:")]
+    if plaintext and str(protocol).lower() == "https":
+        raise ConfigError("protocol", f"is 'https', but {plaintext[0]} is plaintext; use https://")
+    return config
 
 
 def whole_seconds(given: Mapping[str, Any], name: str, default: int) -> int:

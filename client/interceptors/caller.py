@@ -14,6 +14,7 @@ from ...protos.rpc import Rpc
 from ..arguments import Duration
 from ..balancing import RetryRule, as_wait_strategy
 from ..channel.channel import Channel
+from ..channel.plaintext import PlaintextGuard
 from ..channel.subchannel import Subchannel
 from ..endpoints import Endpoint, configured_url
 from ..error_handler.attempt_timeouts import AttemptTimeouts
@@ -68,6 +69,7 @@ class Caller:
         retry_rule: RetryRule,
         options: CallOptions,
         *,
+        plaintext_guard: PlaintextGuard,
         interceptors: Sequence[Interceptor] = (),
         telemetry: TelemetryInterceptor | None = None,
         observer: Observer | None = None,
@@ -81,6 +83,8 @@ class Caller:
     ) -> None:
         self.channel = channel
         self.options = options
+        self.plaintext_guard = plaintext_guard
+        """Must admit each secret that the client's settings do not have, before it is sent."""
         self.observer = observer or Observer()
         """Receives the events of the client's streams, leases and locks."""
         self.receive_limited = receive_limited
@@ -165,7 +169,7 @@ class Caller:
         own = [each for each in self._user_interceptors if bool(each.per_attempt) is per_attempt]
         if not own:
             return None
-        return UserInterceptors(own, per_attempt=per_attempt)
+        return UserInterceptors(own, self.plaintext_guard, per_attempt=per_attempt)
 
     # Namespaces and views
 
@@ -182,6 +186,7 @@ class Caller:
         if self.credentials is not None:
             reject_other_token(options.metadata)
         reject_second_token(override(self.channel.checks.metadata, options.metadata))
+        self.plaintext_guard.admit_metadata(options.metadata)
         view = copy(self)
         view.options = options
         if options.retry == "exactly_once":
@@ -378,6 +383,7 @@ class Caller:
         call.endpoint, call.headers = configured_url(endpoint), override(call.headers, own)
         for interceptor in self._user_interceptors:
             interceptor.on_stream(call)
+        self.plaintext_guard.admit_metadata(call.headers)
         return call.headers
 
     def classify_stream_end(

@@ -13,6 +13,7 @@ from typing import Any, NoReturn
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.rpcs import AUTH_AUTHENTICATE, KV_RANGE
+from ..channel.plaintext import PlaintextGuard
 from ..error_handler.classification import classify
 from ..error_handler.decision import Idempotency
 from ..error_handler.request_kinds import consistency_of, idempotency_of, is_write
@@ -32,14 +33,18 @@ _filters_of = attrgetter(
 class UserInterceptors(Interceptor):
     """Runs the application's per-call or per-attempt interceptors as one link of the chain."""
 
-    def __init__(self, interceptors: Sequence[Interceptor], *, per_attempt: bool) -> None:
+    def __init__(
+        self, interceptors: Sequence[Interceptor], guard: PlaintextGuard, *, per_attempt: bool
+    ) -> None:
         self._interceptors = interceptors
+        self._guard = guard
         self.per_attempt = per_attempt
         self.hides_keys = False
         """Whether they have ever filtered a range, so that the server's counts do not apply."""
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
-        boundary = (_AttemptBoundary if self.per_attempt else _CallBoundary)(call, proceed)
+        kind = _AttemptBoundary if self.per_attempt else _CallBoundary
+        boundary = kind(call, proceed, self._guard)
         exposed = copy(call)
         # Changes in place must not add up across attempts, nor reach the application's own message
         exposed.request = copy(call.request)
@@ -111,8 +116,9 @@ def _is_binding(call: Call, error: Exception) -> bool:
 class _Boundary:
     """The exit from the application's interceptors, for one call or attempt."""
 
-    def __init__(self, call: Call, proceed: Proceed) -> None:
+    def __init__(self, call: Call, proceed: Proceed, guard: PlaintextGuard) -> None:
         self._call = call
+        self._guard = guard
         self._proceed = proceed
         self._may_have_written = False
         self.keys_served = 0
@@ -140,6 +146,7 @@ class _Boundary:
             raise TypeError(
                 f"the request of {rpc.path} must be a {rpc.request.__name__}; got {got}"
             )
+        self._guard.admit_metadata(exposed.headers)
         if call.time_left <= 0:
             raise call.out_of_time("nothing was sent: the timeout expired in an interceptor")
         is_unsafe = idempotency_of(rpc, request) is Idempotency.NON_IDEMPOTENT
@@ -191,8 +198,8 @@ class _CallBoundary(_Boundary):
 
 
 class _AttemptBoundary(_Boundary):
-    def __init__(self, call: Call, proceed: Proceed) -> None:
-        super().__init__(call, proceed)
+    def __init__(self, call: Call, proceed: Proceed, guard: PlaintextGuard) -> None:
+        super().__init__(call, proceed, guard)
         call.sent_at = None
         self._ambiguous: AttemptFailed | None = None
         """A copy of the transport's failure, because an interceptor may change the original."""

@@ -27,6 +27,7 @@ from typing import get_args
 from ...balancers.api import PickInfo
 from ..channel.subchannel import Subchannel
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
+from ..errors import ConfigError
 from ..runtime import events
 from ..runtime.flow import AwaitChange, Flow
 from ..telemetry.observer import Observer, code_of
@@ -50,6 +51,8 @@ def wait_for_endpoint(tracker: AttemptTracker, call: Call, request: PickInfo) ->
                 channel.hold_started(state)
             if conflict := channel.guard.conflict:
                 raise tracker.wrong_cluster(state, conflict, now)
+            if not channel.size and (error := channel.missing_error):
+                raise ConfigError(error.field, error.problem)  # each call needs its own traceback
             left = (call.deadline if is_held else connect_by) - now
             if left < MIN_ATTEMPT_SECONDS:
                 if is_held:

@@ -90,6 +90,8 @@ def add_user(
         password="" if password is None else _check_password(password),
         options=options,
     )
+    if password is not None:
+        caller.plaintext_guard.admit("password")
     yield from caller.invoke(rpcs.AUTH_USER_ADD, request, timeout)
 
 
@@ -100,6 +102,7 @@ def set_password(
     request = pb.AuthUserChangePasswordRequest(
         name=_check_name("name", name), password=_check_password(password)
     )
+    caller.plaintext_guard.admit("password")
     yield from caller.invoke(rpcs.AUTH_USER_CHANGE_PASSWORD, request, timeout)
 
 

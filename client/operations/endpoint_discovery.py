@@ -23,12 +23,13 @@ from typing import Any, Final
 from ...protos.errors import Code
 from ...protos.etcdserverpb import StatusRequest, StatusResponse
 from ...protos.rpcs import MAINTENANCE_STATUS
+from ..advertised import usable_endpoints
 from ..arguments import Duration
 from ..channel.endpoint_set import EndpointSet
 from ..channel.endpoint_view import ConnectivityState
 from ..channel.targets import visit
 from ..config import Config
-from ..endpoints import Endpoint, isolated_endpoints
+from ..endpoints import Endpoint, isolated_endpoints, with_plaintext_consent
 from ..error_handler.backoff import Backoff
 from ..error_handler.classification import effective_code
 from ..error_handler.retry_modes import is_temporary
@@ -65,32 +66,23 @@ def choose_endpoints(
     """Choose one endpoint for each member.
 
     Learners are skipped because they serve few RPCs. So are members that have not started yet,
-    which have no name. A known address is preferred and keeps its TLS settings. A new address must
-    use the same kind of transport as a known one, so discovery never downgrades TLS to plaintext.
+    which have no name, and members that could be reached only by dropping TLS. A known address is
+    preferred and keeps its TLS settings. A client that uses only plaintext stays with it, because
+    it may not trust the members' certificates.
 
     If the client has TLS settings (``has_tls``), new endpoints must use TLS.
     """
-    by_url = {endpoint.url: endpoint for endpoint in known}
-    allowed_security = (
-        {True} if has_tls else {endpoint.secure for endpoint in known} or {True, False}
-    )
+    uses_tls = has_tls or any(each.secure for each in known)
     chosen: dict[str, Endpoint] = {}
     for member in found:
         if member.learner or not member.name:
             continue
-        advertised = [each for each in map(_endpoint, member.client_urls) if each is not None]
-        candidates = [by_url[each.url] for each in advertised if each.url in by_url]
-        candidates += [each for each in advertised if each.secure in allowed_security]
+        usable = usable_endpoints(member.client_urls, known, has_tls=has_tls)
+        candidates = [each for each in usable if each in known]
+        candidates += [each for each in usable if each.secure == uses_tls]
         if candidates:
             chosen.setdefault(candidates[0].url, candidates[0])
     return tuple(chosen.values())
-
-
-def _endpoint(url: str) -> Endpoint | None:
-    try:
-        return Endpoint(url)
-    except ConfigError:
-        return None
 
 
 class _Pace:
@@ -160,11 +152,12 @@ class Discovery:
     ) -> Flow[tuple[Endpoint, ...]]:
         """Discover the endpoints, switch to them, and return them.
 
-        Raises DiscoveryFailed or any error of listing the members. The endpoints then stay as is.
+        Raises DiscoveryFailed, any error of listing the members, or ConfigError if the endpoints
+        would get credentials in plaintext. The endpoints then stay as is.
         """
         deadline = self._caller.deadline(timeout)
         if self._srv is not None:
-            found = yield from self._srv.look_up(requires_tls=self._config.has_tls)
+            found = yield from self._look_up(self._srv)
             if self._connected():
                 yield from self._check_reachable(found, None, deadline)
             self._endpoint_set.change(found, "srv")
@@ -177,12 +170,13 @@ class Discovery:
                 caller = caller.with_options(options)
             caller = caller.internal() if is_internal else caller
             listed = yield from members.list_(caller, timeout=timeout)
-            found = choose_endpoints(
-                listed, self._endpoint_set.endpoints, has_tls=self._config.has_tls
-            )
+            # The configured endpoints hold the application's choice, even after a sync
+            known = (*self._endpoint_set.configured, *self._endpoint_set.endpoints)
+            found = choose_endpoints(listed, known, has_tls=self._config.has_tls)
             if not found:
                 raise DiscoveryFailed("no voting member advertises a usable client URL")
             found = isolated_endpoints(found, self._endpoint_set.endpoints)
+            self._endpoint_set.plaintext_guard.check(found)  # before the token is sent there
             self._member_ids = {member.id for member in listed}
             self._advertised.update(set(found).intersection(self._endpoint_set.configured))
             yield from self._check_reachable(found, self._member_ids, deadline)
@@ -191,6 +185,18 @@ class Discovery:
         if self._srv is not None:
             self._caller.channel.dispatcher.run()  # sets the timer of the next refresh
         return self._endpoint_set.endpoints
+
+    def _look_up(self, srv: SrvDomain) -> Flow[tuple[Endpoint, ...]]:
+        """Return the endpoints of the domain's TLS records, or else of its plaintext records.
+
+        A client that uses TLS ignores the latter, so a lost or forged response cannot turn it off.
+        """
+        allows_plaintext = self._config.insecure_discovery
+        uses_tls = self._config.has_tls or any(each.secure for each in self._endpoint_set.endpoints)
+        found = yield from srv.look_up(requires_tls=uses_tls or allows_plaintext is False)
+        found = tuple(with_plaintext_consent(each, bool(allows_plaintext)) for each in found)
+        self._endpoint_set.plaintext_guard.check(found, is_discovered=True)
+        return found
 
     def _poll(self, srv: SrvDomain, now: float) -> float:
         """Start a refresh if it is due, or else return when it will be. The lock is held.
@@ -220,8 +226,7 @@ class Discovery:
     def _refresh(self, srv: SrvDomain) -> Flow[None]:
         """Follow the SRV records, without giving up TLS or a connection that works."""
         endpoint_set, configured = self._endpoint_set, self._discovered_from
-        requires_tls = all(each.secure for each in endpoint_set.endpoints)
-        found = yield from srv.look_up(requires_tls=requires_tls)
+        found = yield from self._look_up(srv)
         connected = self._connected()
         is_elsewhere = connected and connected.isdisjoint(each.url for each in found)
         if is_elsewhere and not self._caller.channel.guard.is_enabled:
@@ -349,7 +354,8 @@ class Discovery:
         except Exception as error:
             self._failures += 1
             reason = events.describe(error)
-            self._caller.channel.set_missing(reason)
+            config_error = error if isinstance(error, ConfigError) else None
+            self._caller.channel.set_missing(reason, config_error)
             events.endpoints_sync_failed(reason, self._failures)
             return error
         self._failures = 0

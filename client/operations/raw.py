@@ -25,6 +25,8 @@ def call[Request: Message, Reply: Message](
 ) -> Flow[Reply]:
     """Send a unary request, routed and retried according to its content."""
     check_request(caller, rpc, request, streaming=False)
+    if getattr(request, "password", "") or getattr(request, "hashedPassword", ""):
+        caller.plaintext_guard.admit("password")
     if endpoint is not None:
         return caller.at(endpoint, rpc, request, timeout)
     return caller.invoke(

@@ -19,7 +19,7 @@ from ..channel.dns_name import (
     refresh_seconds,
 )
 from ..config import Config
-from ..config_sources.srv import DnsResolver, SrvRecord, endpoints_of, records_of, srv_names
+from ..config_sources.srv import DnsResolver, endpoints_of, records_of, srv_names
 from ..endpoints import Endpoint
 from ..error_handler.backoff import Backoff
 from ..errors import DiscoveryFailed, EtcdError
@@ -117,7 +117,8 @@ class SrvDomain:
             if found:
                 self._domain, self._is_found = domain, True
                 return found
-        names = ", ".join(srv_names(self._domain, self._config.discovery_srv_name))
+        both = srv_names(self._domain, self._config.discovery_srv_name)
+        names = f"{both[0]} (TLS is required)" if requires_tls else ", ".join(both)
         others = ", ".join(each for each in domains if each != self._domain)
         also = f" (also tried {others})" if others else ""
         raise DiscoveryFailed(f"no SRV records found for {self._domain}: {names}{also}")
@@ -130,14 +131,18 @@ class SrvDomain:
         return (yield from self._ask(LookUp(order, self._domain), list[str]))
 
     def _endpoints_in(self, domain: str, requires_tls: bool) -> Flow[tuple[Endpoint, ...]]:
-        """Look up both names. Either failure counts, because that name may hold the records."""
-        names = srv_names(domain, self._config.discovery_srv_name)
-        lists: list[list[SrvRecord]] = [[], []]
-        for index, name in enumerate(names[:1] if requires_tls else names):
-            lists[index] = yield from self._ask(LookUp(self._resolver, name), records_of)
+        """Return the endpoints of a domain's TLS records, or else of its plaintext records.
+
+        They are never mixed, because calls would then use TLS only by chance.
+        """
+        tls_name, plaintext_name = srv_names(domain, self._config.discovery_srv_name)
+        records = yield from self._ask(LookUp(self._resolver, tls_name), records_of)
+        endpoints = endpoints_of(records, "https")
+        if not endpoints and not requires_tls:
+            plain = yield from self._ask(LookUp(self._resolver, plaintext_name), records_of)
+            records, endpoints = records + plain, endpoints_of(plain, "http")
         self._channel.check_open()
-        endpoints = endpoints_of(*lists)
-        if any(lists) and not endpoints:
+        if records and not endpoints:
             raise DiscoveryFailed(f"the SRV records of {domain} list no usable address")
         return endpoints
 

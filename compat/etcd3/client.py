@@ -407,10 +407,16 @@ class Etcd3Client(MultiEndpointEtcd3Client):
             **settings: Other ``Client`` options, such as ``balancer``.
 
         Raises:
-            ValueError: An address is invalid, or only one of ``user`` and ``password`` is set.
+            ValueError: An address is invalid, only one of ``user`` and ``password`` is set, or a
+                client certificate is given without ``ca_cert``.
             OSError: A certificate or key file cannot be read.
             grpc.RpcError: Authentication failed.
         """
+        if ca_cert is None and (cert_key or cert_cert):  # python-etcd3 would connect in plaintext
+            raise ValueError(
+                "ca_cert is required when cert_key or cert_cert is set;"
+                " pass it for TLS, or remove them for plaintext"
+            )
         tls = None if ca_cert is None else read_tls(ca_cert, cert_key, cert_cert)
         self.uses_secure_channel = tls is not None
         endpoints = [

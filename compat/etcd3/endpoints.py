@@ -51,10 +51,13 @@ class Endpoint:
             opts: grpcio channel arguments, as ``(name, value)`` pairs.
 
         Raises:
-            ValueError: ``secure`` is true, and ``creds`` is missing or of another kind.
+            ValueError: ``creds`` is of another kind, is missing although ``secure`` is true, or is
+                given although ``secure`` is false.
         """
         if secure and creds is None:
             raise ValueError("creds is required for TLS; pass secure=False for plaintext")
+        if creds is not None and not secure:
+            raise ValueError("creds would be unused; pass secure=True for TLS, or remove creds")
         self.host = host
         self.netloc = f"{host}:{port}"
         self.secure = secure

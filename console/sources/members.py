@@ -10,6 +10,7 @@ from typing import Final
 from ...client.aio.client import AsyncClient
 from ...client.auth.login import is_login_failure
 from ...client.channel.endpoint_view import ConnectivityState
+from ...client.channel.plaintext import secret_of
 from ...client.config import Config
 from ...client.doctor.observations import HANGS, address_of
 from ...client.endpoints import Endpoint
@@ -109,7 +110,7 @@ class Members(Source):
         config = self.etcd.config
         configured = {each.url: each for each in config.endpoints}
         given = [configured.get(url) or Endpoint(url) for url in self.etcd.endpoints]
-        has_credentials = bool(config.username or config.token)
+        has_credentials = bool(secret_of(config) or config.interceptors)  # which may add a token
         usable = advertised_endpoints(self.members, given, has_credentials=has_credentials)
         missing = {each.id for each in self.states if each.reason == "unlisted"}
         self._discovered = {

@@ -37,7 +37,6 @@ lazy from .client.bulk_results import PutManyResult as PutManyResult
 lazy from .client.channel.endpoint_view import ConnectivityState as ConnectivityState
 lazy from .client.channel.endpoint_view import EndpointView as EndpointView
 lazy from .client.channel.endpoint_view import HeldWrites as HeldWrites
-lazy from .client.channel.plain_password import InsecurePasswordWarning as InsecurePasswordWarning
 lazy from .client.config import Config as Config
 lazy from .client.config_sources.precedence import EmptyConfigWarning as EmptyConfigWarning
 lazy from .client.config_sources.srv import SrvRecord as SrvRecord

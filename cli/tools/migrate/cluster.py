@@ -18,7 +18,7 @@ from ....protos.errors import UNHEALTHY
 from ....protos.rpc import Rpc
 from ...exits import Failure, failure_reason
 from ...session import Session
-from ...verbs.each_member import config_for
+from ...verbs.each_member import config_for, usable_urls, why_unusable
 
 _SETTLING: Final = "etcd accepts membership changes only after all members are connected for 5 s"
 _LIST: Final = pb.MemberListRequest(linearizable=True)
@@ -49,7 +49,7 @@ class Health:
 
 
 class Cluster:
-    """A client that reaches each member at its advertised client URLs."""
+    """A client that reaches each member at its advertised client URLs, without dropping TLS."""
 
     def __init__(self, session: Session, closing: ExitStack) -> None:
         """Fetch the member list from the session's endpoints. May raise ``CallError``."""
@@ -72,8 +72,12 @@ class Cluster:
                 reason = not_yet
         raise reason
 
+    def urls_of(self, member: pb.Member) -> list[str]:
+        """Return the client URLs at which a member may be reached."""
+        return usable_urls(self._session, member)
+
     def _current_client(self) -> Client:
-        urls = {url for member in self.members for url in member.clientURLs}
+        urls = {url for member in self.members for url in self.urls_of(member)}
         if urls != self._urls:
             self._closing.close()
             self._etcd = self._closing.enter_context(
@@ -156,8 +160,8 @@ class Cluster:
         timeout_seconds: float | None = None,
     ) -> Reply:
         """Send a request to one member. Any failure except an auth error raises ``NotYet``."""
-        reason = f"{member.name} advertises no client URL"
-        for url in member.clientURLs:
+        reason = f"{why_unusable(member)}; check its --advertise-client-urls"
+        for url in self.urls_of(member):
             try:
                 etcd = self._current_client()
                 reply: Any = etcd.call(rpc, request, endpoint=url, timeout=timeout_seconds)
@@ -188,7 +192,8 @@ class Cluster:
         request: Request,
         timeout_seconds: float | None = None,
     ) -> Mapping[int, Reply]:
-        self._current_client()  # create the client before the threads share it
+        if any(map(self.urls_of, members)):
+            self._current_client()  # create the client before the threads share it
         send: Callable[..., Reply] = self.send
         with threads(len(members)) as pool:
             futures = {

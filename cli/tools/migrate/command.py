@@ -180,7 +180,7 @@ class Migration:
             self._report(f"Interrupted. {_RESUME}")
             raise
         self._report("Done. The endpoints are now:")
-        urls = (url for voter in self._cluster.voters for url in voter.clientURLs)
+        urls = (url for voter in self._cluster.voters for url in self._cluster.urls_of(voter))
         self._out.line(one_line(",".join(urls)))
 
     def _wait(self, reason: str, timeout_seconds: float) -> None:

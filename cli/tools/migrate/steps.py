@@ -101,12 +101,24 @@ def check_plan(plan: Sequence[Replacement], members: Sequence[Member]) -> None:
             )
         if any(member.name == each.name and member != new for member in members):
             raise Failure(f"a member named {each.name} already exists")
+        if new is None:
+            _check_peer_tls(each, members)
     for member in members:
         if not member.name and not any(each.new_in([member]) for each in plan):
             raise Failure(
                 f"the member at {', '.join(member.peerURLs)} has not started\n"
                 f"Start it, or run: pinwheel member remove {member.ID:x}"
             )
+
+
+def _check_peer_tls(replacement: Replacement, members: Sequence[Member]) -> None:
+    """Raise ``Failure`` if a cluster whose peers all use TLS would replicate in plaintext."""
+    has_tls = all(url.startswith("https:") for member in members for url in member.peerURLs)
+    if has_tls and any(urlsplit(url).scheme == "http" for url in replacement.peer_urls):
+        raise Failure(
+            f"the peer URL of {replacement.name} is plaintext, but all members use TLS\n"
+            "Use https://, or add the member with `pinwheel member add` to give up TLS."
+        )
 
 
 def check_size(plan: Sequence[Replacement], members: Sequence[Member]) -> None:

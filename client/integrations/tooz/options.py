@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import SplitResult, parse_qs, unquote
 
-from ...config import Config, resolve_config
+from ...config import Config
 from ...errors import ConfigError
-from ..text_options import endpoints_of, lease_ttl, whole_seconds
+from ..text_options import client_config, lease_ttl, whole_seconds
 
 DEFAULT_SECONDS: Final = 30
 """Default request timeout, lock TTL and membership TTL, as in tooz's other drivers."""
@@ -59,14 +59,13 @@ class Options:
         if url.password:
             settings["password"] = unquote(url.password)
         settings |= {
-            **endpoints_of(url.netloc.rpartition("@")[2], given.get("protocol")),
             "timeout": timeout_seconds,
             # Otherwise a create whose response is lost fails, possibly with GroupAlreadyExist.
             "retry": "exactly_once",
             "exactly_once_prefix": "tooz/once/",
         }
         return cls(
-            resolve_config(arguments=settings),
+            client_config(url.netloc.rpartition("@")[2], given.get("protocol"), settings),
             lease_ttl(given, "lock_timeout", timeout_seconds),
             lease_ttl(given, "membership_timeout", timeout_seconds),
         )

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from ...config import Config, resolve_config
-from ..text_options import endpoints_of, lease_ttl, whole_seconds
+from ...config import Config
+from ..text_options import client_config, lease_ttl, whole_seconds
 
 DEFAULT_PREFIX: Final = "torchrun"
 DEFAULT_TTL_SECONDS: Final = 300
@@ -43,14 +43,13 @@ class Options:
         prefix = str(given.get("prefix", DEFAULT_PREFIX)).rstrip("/") + "/"
         settings = {setting: given[name] for name, setting in SETTINGS.items() if name in given}
         settings |= {
-            **endpoints_of(endpoints, given.get("protocol")),
             "timeout": whole_seconds(given, "read_timeout", DEFAULT_READ_TIMEOUT_SECONDS),
             # A barrier that counted an agent twice would open too early.
             "retry": "exactly_once",
             "exactly_once_prefix": f"{prefix}once/",
         }
         return cls(
-            resolve_config(arguments=settings),
+            client_config(endpoints, given.get("protocol"), settings),
             prefix,
             lease_ttl(given, "ttl", DEFAULT_TTL_SECONDS),
         )

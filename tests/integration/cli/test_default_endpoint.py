@@ -57,5 +57,5 @@ def test_tls_flags_apply_to_the_default_endpoint(has_tls, tmp_path):
         "etcdctl --insecure-transport=false fails",  # nobody vouches for the certificate
         "pinwheel --insecure-transport=false fails",
         f"etcdctl --insecure-skip-tls-verify {usual if has_tls else 'fails'}",
-        f"pinwheel --insecure-skip-tls-verify {usual}",  # docs/tools/command-line.md says why
+        f"pinwheel --insecure-skip-tls-verify {usual if has_tls else 'fails'}",
     ], done.stderr

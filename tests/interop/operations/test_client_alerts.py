@@ -120,7 +120,6 @@ def record(fault):
 
 
 @pytest.mark.skipif(not shutil.which("promtool"), reason="promtool is not installed")
-@pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning")
 @pytest.mark.parametrize("fault", ALERTS)
 def test_a_fault_fires_exactly_its_alerts(fault, tmp_path):
     fired = {

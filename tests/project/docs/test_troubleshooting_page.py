@@ -13,8 +13,6 @@ from tests.support.real_etcds import ETCD
 from tests.support.secured.simulated import ALICE, enable_auth
 from tests.support.waiting import eventually
 
-pytestmark = pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning")
-
 QUOTA_BYTES = 1 << 20
 
 

@@ -64,7 +64,6 @@ async def test_closing_wakes_a_holder_whose_watch_is_being_replaced(cluster, etc
     assert lock.lost.reason.value == "closed"
 
 
-@pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning")
 async def test_closing_does_not_wait_for_the_login_of_a_stream(cluster, connect):
     async with connect() as admin:
         await admin.auth.add_user("root", "secret")

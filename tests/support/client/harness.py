@@ -11,8 +11,10 @@ from etcd_pinwheel.balancers.api import PickInfo, RequestKind
 from etcd_pinwheel.client.balancing import policy_of
 from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
+from etcd_pinwheel.client.channel.plaintext import PlaintextGuard
 from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.channel.targets import reach
+from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.error_handler.retry_policy import to_retry_policy
@@ -139,6 +141,7 @@ class ClientHarness:
                 settings.pop("retry", "safe"),
                 to_retry_policy(settings.pop("retry_policy", None)),
             ),
+            plaintext_guard=PlaintextGuard(Config()),
             first_attempt_share=chosen.first_attempt_share,
             clock=lambda: self.now,
             **settings,

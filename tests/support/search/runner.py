@@ -2,11 +2,10 @@
 
 import asyncio
 import logging
-import warnings
 from contextlib import ExitStack
 from unittest import mock
 
-from etcd_pinwheel import CallError, InsecurePasswordWarning, WaitTimedOut
+from etcd_pinwheel import CallError, WaitTimedOut
 from etcd_pinwheel.base import environment
 from etcd_pinwheel.client.interceptors.attempts import CallState
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
@@ -58,8 +57,7 @@ def run(plan, *, faults_only=False, original=None):
             await _run_phases(world, faults_only)
         assert not asyncio.get_running_loop().has_spun, "a client or a member ran a busy loop"
 
-    with warnings.catch_warnings(), ExitStack() as cleanup:
-        warnings.simplefilter("ignore", InsecurePasswordWarning)
+    with ExitStack() as cleanup:
         cleanup.callback(logging.disable, logging.root.manager.disable)
         logging.disable()
         if any(fault.variant == "drops" for fault in plan.faults):

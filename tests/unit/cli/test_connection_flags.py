@@ -7,15 +7,14 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from etcd_pinwheel import Config, SrvRecord
-from etcd_pinwheel.cli.connection import settings_of, with_secure_discovery, with_tls
+from etcd_pinwheel import Config
+from etcd_pinwheel.cli.connection import settings_of, with_tls
 from etcd_pinwheel.cli.exits import BadArguments
 from etcd_pinwheel.cli.flags import DURATION, INT64, SIZE, Verb, Verbs, to_click_syntax
 from etcd_pinwheel.cli.verbs.arguments import lease_id, member_id
-from etcd_pinwheel.client.endpoints import Endpoint, Tls
+from etcd_pinwheel.client.endpoints import Endpoint
 
 FILES = {"cacert": "ca.pem", "cert": "c.pem", "key": "c.key"}
-TLS = Tls("ca.pem", "c.pem", "c.key")
 
 
 @pytest.mark.parametrize(
@@ -85,16 +84,9 @@ def test_a_flag_is_true_or_false():
         to_click_syntax(["--prefix=perhaps"], OPTIONS)
 
 
-@pytest.mark.parametrize(
-    ("flags", "endpoints"),
-    [
-        ({}, [Endpoint("a:1"), Endpoint("http://b:1"), Endpoint("https://c:1")]),
-        (FILES, [Endpoint("a:1", TLS), Endpoint("http://b:1"), Endpoint("https://c:1", TLS)]),
-    ],
-)
-def test_an_endpoints_scheme_selects_tls(flags, endpoints):
-    given = {"endpoints": "a:1, http://b:1,https://c:1,a:1,", **flags}
-    assert settings_of(given) == {"endpoints": endpoints}
+def test_endpoints_are_split_and_listed_once():
+    given = {"endpoints": "a:1, http://b:1,https://c:1,a:1,"}
+    assert settings_of(given) == {"endpoints": [*map(Endpoint, ["a:1", "b:1", "https://c:1"])]}
 
 
 @pytest.mark.parametrize(
@@ -108,22 +100,13 @@ def test_an_endpoints_scheme_selects_tls(flags, endpoints):
 )
 def test_a_tls_flag_applies_to_endpoints_from_any_source(flags, is_secured):
     assert with_tls(Config(), flags).endpoints[0].secure is is_secured
-    written = Config.from_environment({"ETCD_PINWHEEL_ENDPOINTS": "a:1,http://b:1,https://c:1"})
+    written = Config.from_environment({"ETCD_PINWHEEL_ENDPOINTS": "a:1,https://c:1"})
     found = [each.secure for each in with_tls(written, flags).endpoints]
-    assert found == [is_secured, False, True]
+    assert found == [is_secured, True]
 
 
 def test_certificate_flags_apply_to_endpoints_from_other_sources():
     assert settings_of(FILES) == {"ca": "ca.pem", "cert": "c.pem", "key": "c.key"}
-
-
-def test_discovered_endpoints_may_require_tls():
-    found = Config(discovery_srv="example.com", srv_resolver=lambda name: [SrvRecord(name, 2379)])
-    resolve = with_secure_discovery(found).srv_resolver
-    assert [*resolve("_etcd-client._tcp.example.com")] == []
-    (record,) = resolve("_etcd-client-ssl._tcp.example.com")
-    assert record.port == 2379
-    assert with_secure_discovery(Config()) == Config()
 
 
 @pytest.mark.parametrize(("seconds", "used"), [(2.0, 10.0), (30.0, 30.0), (0.0, None)])

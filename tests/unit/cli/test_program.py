@@ -2,7 +2,6 @@
 
 import io
 import sys
-import warnings
 
 import pytest
 from click.shell_completion import get_completion_class
@@ -12,7 +11,6 @@ from etcd_pinwheel.cli.__main__ import open_missing_streams
 from etcd_pinwheel.cli.exits import error_message
 from etcd_pinwheel.cli.output.output import Output
 from etcd_pinwheel.cli.program import run
-from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.errors import CallError, Code
 from tests.support.promises.commands import commands
 
@@ -190,16 +188,6 @@ def test_an_unresponsive_endpoint_is_named():
     reasons = {"http://a:1": "connecting, no reason known", "http://b:2": "b:2: refused"}
     error = CallError("not sent", code=Code.UNAVAILABLE, rpc="/KV/Range", reasons=reasons)
     assert error_message(error) == "not sent: a:1: connecting, no reason known; b:2: refused"
-
-
-def test_a_plaintext_password_causes_a_warning(pinwheel, monkeypatch):
-    """The warning has no line of code, as it has in programs."""
-    monkeypatch.setattr(Endpoint, "in_the_open", True)
-    with warnings.catch_warnings():
-        warnings.simplefilter("default")
-        ended = pinwheel("get", "a", "--user=alice:s3cret")
-    told, *_ = ended.err.splitlines()
-    assert told.startswith("Warning: the password is sent in plaintext to http://")
 
 
 def test_commands_run_without_standard_streams(monkeypatch):

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import NotSent, TimedOut
+from etcd_pinwheel import NotSent, TimedOut, Tls
 from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.compat.etcd3 import calls
 from etcd_pinwheel.compat.etcd3.endpoints import addresses
@@ -89,3 +89,14 @@ def test_only_a_reached_member_gets_the_whole_timeout(
     with pytest.raises(error):
         calls.call_with_timeouts(attempt, timeout)
     assert made == attempts
+
+
+def test_tls_arguments_are_never_ignored() -> None:
+    with pytest.raises(ValueError, match="ca_cert is required"):
+        etcd3.client("127.0.0.1", 1, cert_cert="client.pem", cert_key="client.key")
+    with pytest.raises(ValueError, match="pass secure=True for TLS"):
+        etcd3.Endpoint("127.0.0.1", 1, secure=False, creds=Tls())
+
+
+def test_a_remote_host_gets_credentials_without_a_scheme() -> None:
+    etcd3.client("127.1", 1, token="a.b.c").close()

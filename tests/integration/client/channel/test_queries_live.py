@@ -19,10 +19,7 @@ from tests.support.secured.signing import signing_keys
 from tests.support.secured.simulated import ROOT
 from tests.support.waiting import eventually
 
-pytestmark = [
-    pytest.mark.process,
-    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
-]
+pytestmark = pytest.mark.process
 
 ROW = re.compile(r'^grpc_server_handled_total\{grpc_code="(\w+)",grpc_method="(\w+)".* (\d+)', re.M)
 WARNING = re.compile("cannot find a user|invalid auth token|failed to parse a JWT")

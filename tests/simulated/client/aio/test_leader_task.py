@@ -143,7 +143,6 @@ async def test_opening_during_an_outage_returns_and_campaigns_later(cluster, con
     assert task.last_error == ""
 
 
-@pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning")
 async def test_a_missing_permission_is_raised_at_first_and_shown_later(connect):
     registry, root = CollectorRegistry(), connect()
     await root.auth.add_role("app")

@@ -9,10 +9,7 @@ from etcd_pinwheel.balancers.health_aware.options import HANDSHAKE_SECONDS
 from tests.support.faults.simulated import PROMPT, RECONNECT, simulated, until, warm
 from tests.support.secured.simulated import ROOT, enable_auth
 
-pytestmark = [
-    simulated,
-    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
-]
+pytestmark = simulated
 
 TTL = 600
 

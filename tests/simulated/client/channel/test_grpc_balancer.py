@@ -31,10 +31,7 @@ from tests.support.faults.simulated import (
 )
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
 
-pytestmark = [
-    simulated,
-    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
-]
+pytestmark = simulated
 
 
 @pytest.fixture

@@ -27,10 +27,7 @@ from tests.support.faults.simulated import (
 )
 from tests.support.secured.simulated import ROOT, enable_auth
 
-pytestmark = [
-    simulated,
-    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
-]
+pytestmark = simulated
 CLIENTS = 20
 
 

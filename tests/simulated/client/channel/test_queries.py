@@ -17,8 +17,6 @@ from etcd_pinwheel.testing import simulate
 from tests.support.faults.simulated import followers, simulated, streaming, until, view_of
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
 
-pytestmark = pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning")
-
 FAST_PROBES = {"balancer_options": {"probe_interval": 2}}
 
 

@@ -13,10 +13,7 @@ from tests.support.faults.simulated import now, outage, simulated
 from tests.support.paths import ROOT
 from tests.support.secured.simulated import ALICE, enable_auth
 
-pytestmark = [
-    simulated,
-    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
-]
+pytestmark = simulated
 
 TTL = 3
 request_id = ContextVar("request_id")

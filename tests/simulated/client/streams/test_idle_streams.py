@@ -21,10 +21,7 @@ from tests.support.faults.simulated import (
 )
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
 
-pytestmark = [
-    simulated,
-    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
-]
+pytestmark = simulated
 routes = pytest.mark.parametrize(
     "via", ["direct", pytest.param("dns", marks=pytest.mark.slow), "load_balancer", "grpc_balancer"]
 )

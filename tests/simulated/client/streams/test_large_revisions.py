@@ -21,10 +21,7 @@ from tests.support.faults.simulated import (
 )
 from tests.support.secured.simulated import ROOT, enable_auth
 
-pytestmark = [
-    simulated("--max-txn-ops=200", deadline_seconds=2000),
-    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
-]
+pytestmark = simulated("--max-txn-ops=200", deadline_seconds=2000)
 KEYS = MAX_REPLAY_EVENTS + 1
 
 

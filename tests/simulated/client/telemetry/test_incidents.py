@@ -14,10 +14,7 @@ from etcd_pinwheel.protos.errors import NO_LEADER
 from tests.support.faults.simulated import followers, outage, simulated, warm
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
 
-pytestmark = [
-    simulated,
-    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
-]
+pytestmark = simulated
 
 WAITS = ("connect", "login", "held", "backoff", "interceptor", "server")
 

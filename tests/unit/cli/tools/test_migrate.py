@@ -141,3 +141,10 @@ def test_enter_before_the_prompt_confirms_nothing(monkeypatch, typed, is_confirm
         keys.write(b"\n")
         select.select([stdin], [], [])
         assert wait_for_enter(lambda: keys.write(typed)) is is_confirmed
+
+
+def test_a_new_member_must_keep_the_tls_of_its_peers():
+    cluster = [Member(ID=1, name="a", peerURLs=["https://a:1"])]
+    check_plan(replacements(["a"], "d=https://d:1"), cluster)
+    with pytest.raises(Failure, match="the peer URL of d is plaintext, but all members use TLS"):
+        check_plan(replacements(["a"], "d=https://d:1,d=http://d:2"), cluster)

@@ -1,22 +1,13 @@
-"""Endpoints without a scheme: TLS settings are never without effect, and no password is read."""
+"""Endpoints without a scheme: TLS settings are never without effect."""
 
 import copy
-import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from etcd_pinwheel import (
-    AsyncClient,
-    Client,
-    Config,
-    ConfigError,
-    Endpoint,
-    InsecurePasswordWarning,
-    Tls,
-)
+from etcd_pinwheel import AsyncClient, Client, Config, ConfigError, Endpoint, Tls
 from etcd_pinwheel.client.config import resolve_config
 from etcd_pinwheel.client.endpoints import find_url
 
@@ -80,62 +71,3 @@ def test_a_call_may_name_an_endpoint_as_it_was_written() -> None:
     assert find_url(BARE, [PLAIN, SECURE]) == PLAIN
     assert find_url(PLAIN, [SECURE]) == PLAIN  # which is not among them
     assert find_url("unix:etcd.sock", []) == "unix://etcd.sock"
-
-
-def warned(make: Callable[[], Any]) -> list[warnings.WarningMessage]:
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        make()
-    return caught
-
-
-USER = {"username": "alice", "password": "secret"}
-
-
-@CLIENT_CLASSES
-def test_a_plaintext_password_warns_once(api: Any, logged: list[dict[str, Any]]) -> None:
-    def use() -> None:
-        client = api(["127.0.0.1", "10.0.0.1", "https://10.0.0.2"], **USER)
-        client.set_endpoints("http://10.0.0.3")
-
-    (warning,) = warned(use)
-    assert warning.category is InsecurePasswordWarning
-    assert warning.filename == __file__
-    assert str(warning.message).endswith("to http://10.0.0.1:2379: use https:// or etcds://")
-    (told,) = (line for line in logged if line["event"] == "password_in_the_open")
-    assert told["endpoints"] == ["http://10.0.0.1:2379"]
-
-
-@CLIENT_CLASSES
-def test_a_plaintext_preissued_token_warns(api: Any) -> None:
-    (warning,) = warned(lambda: api("10.0.0.1", token="a.b.c"))
-    assert str(warning.message).startswith("the token is sent in plaintext to http://10.0.0.1")
-
-
-@CLIENT_CLASSES
-def test_plaintext_endpoints_added_later_warn(api: Any) -> None:
-    client = api("127.0.0.1", **USER)
-    (warning,) = warned(lambda: client.set_endpoints("etcd.example"))
-    assert warning.filename == __file__
-    refusing = api("127.0.0.1", **USER)
-    for _ in range(2):  # warnings are errors here
-        with pytest.raises(InsecurePasswordWarning):
-            refusing.set_endpoints("etcd.example")
-    assert "127.0.0.1" in repr(refusing)
-
-
-@CLIENT_CLASSES
-def test_a_direct_call_to_a_plaintext_member_warns(api: Any) -> None:
-    """Discovery does that, with the token."""
-    endpoint_set = api("127.0.0.1", **USER)._runtime.endpoint_set
-    (warning,) = warned(lambda: endpoint_set.setup(Endpoint("http://10.0.0.1")))
-    assert warning.category is InsecurePasswordWarning
-    assert not warned(lambda: endpoint_set.setup(Endpoint("http://10.0.0.1")))
-
-
-@CLIENT_CLASSES
-def test_local_and_tls_endpoints_do_not_warn(api: Any) -> None:
-    here = ["127.0.0.1", "127.1.2.3", "localhost", "[::1]", "0.0.0.0", "unix:///run/etcd.sock"]
-    assert not warned(lambda: api([*here, "https://10.0.0.1"], **USER))
-    assert not warned(lambda: api("10.0.0.1"))
-    assert not warned(lambda: api("10.0.0.1", **NAME, **USER))

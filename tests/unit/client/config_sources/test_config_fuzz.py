@@ -12,7 +12,7 @@ from etcd_pinwheel import Config, ConfigError
 from etcd_pinwheel.client.balancing import BUILT_IN, policy_of
 from etcd_pinwheel.client.config_sources.proxy import parse_proxy
 from etcd_pinwheel.client.config_sources.schema import NAMES
-from etcd_pinwheel.client.config_sources.srv import SrvRecord, endpoints_of, records_of
+from etcd_pinwheel.client.config_sources.srv import endpoints_of, records_of
 from etcd_pinwheel.client.endpoints import is_local, normalize, parse_endpoints
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
 from tests.support.malformed import DEPTHS, EXTREME_JSON, as_bytes, mutated
@@ -151,5 +151,5 @@ def test_any_srv_records(given_records):
         records = records_of(given_records)
     except ValueError:
         return
-    for endpoint in endpoints_of(records, [SrvRecord(".", 0)]):
+    for endpoint in endpoints_of(records, "https"):
         assert normalize(endpoint.url) == endpoint.url

@@ -60,6 +60,8 @@ def chosen(known: Iterable[str], *found: Member) -> list[str]:
         (["unix:///s"], [member("http://a:2379")], ["a"]),
         # no downgrade from TLS to plaintext, and no invalid address
         (["https://x"], [member("http://a:2379")], []),
+        (["http://y", "https://x"], [member("http://a"), member("http://y")], ["y"]),
+        (["unix:///s", "https://x"], [member("http://a", "https://b")], ["https://b"]),
         (["a"], [member("ftp://c", "http://d/path", "http://b:2379")], ["b"]),
         # two members behind one address are one endpoint
         (["a"], [member("http://a:2379"), member("http://a:2379")], ["a"]),
@@ -107,15 +109,14 @@ def test_records_are_ordered_by_priority_and_weight() -> None:
         SrvRecord("c.example.", 2379, priority=1, weight=1),
         SrvRecord("a.example.", 1, priority=1, weight=5),
     ]
-    urls = [each.url for each in endpoints_of([], records)]
+    urls = [each.url for each in endpoints_of(records, "http")]
     assert urls == [f"http://{place}" for place in PLACES]
 
 
-def test_an_address_on_both_lists_uses_tls_and_invalid_ones_are_skipped() -> None:
-    one, two = SrvRecord("one.example", 2379), SrvRecord("two.example", 2379)
+def test_repeated_and_invalid_records_are_skipped() -> None:
+    one = SrvRecord("one.example", 2379)
     nowhere = [SrvRecord(".", 0), SrvRecord("x.example", 0), SrvRecord(" ", 1)]
-    urls = [each.url for each in endpoints_of([two, *nowhere], [one, two])]
-    assert urls == ["https://two.example:2379", "http://one.example:2379"]
+    assert endpoints_of([one, *nowhere, one], "https") == (Endpoint("https://one.example"),)
 
 
 # The settings
@@ -147,6 +148,7 @@ def test_srv_discovery_and_endpoints_are_exclusive(
     [
         ({"discovery_srv": 7}, "discovery_srv"),
         ({"discovery_srv": "a", "discovery_srv_name": 7}, "discovery_srv_name"),
+        ({"insecure_discovery": "false"}, "insecure_discovery"),
         ({"srv_resolver": "dns"}, "srv_resolver"),
         ({"sync_interval": 0}, "sync_interval"),
     ],
@@ -192,7 +194,7 @@ class DiscoveryHarness:
 
 
 ONE, TWO = SrvRecord("one.example", 1), SrvRecord("two.example", 2)
-ONE_URL, TWO_URL = "https://one.example:1", "http://two.example:2"
+ONE_URL, TWO_URL = "https://one.example:1", "https://two.example:2"
 
 
 def test_dns_is_queried_until_it_has_records() -> None:
@@ -216,8 +218,7 @@ def test_dns_is_queried_until_it_has_records() -> None:
         step = flow.send(None)
     assert rests == [pytest.approx(each, rel=0.11) for each in (0.25, 0.5, 1, 1)]
     assert step == LookUp(step.resolver, "_etcd-client-ssl._tcp.example.com")
-    assert flow.send([ONE])[1:] == ("_etcd-client._tcp.example.com",)
-    step = flow.send([TWO])
+    step = flow.send([ONE, TWO])
     assert isinstance(step, AwaitChange)
     assert step.seconds == pytest.approx(60, rel=0.11)
     assert list(harness.channel.view()) == [ONE_URL, TWO_URL]
@@ -236,7 +237,7 @@ def respond(flow: Any, responses: Iterable[Any]) -> None:
 def test_a_failed_lookup_and_an_empty_response_change_nothing() -> None:
     harness = DiscoveryHarness(discovery_srv="example.com")
     harness.endpoint_set.change("a:1", "set")
-    for responses in (([ONE], OSError("timeout")), (OSError("timeout"), []), ([], [])):
+    for responses in (([], OSError("timeout")), (OSError("timeout"), []), ([], [])):
         with pytest.raises(
             DiscoveryFailed, match=r"could not be looked up: timeout|no SRV records"
         ):
@@ -291,7 +292,7 @@ def test_a_background_error_is_logged_and_discovery_continues(
     flow.send([])
     with pytest.raises(StopIteration):
         flow.send([TWO])
-    assert list(harness.channel.view()) == [TWO_URL]
+    assert list(harness.channel.view()) == ["http://two.example:2"]
 
 
 def start_check(harness: DiscoveryHarness) -> tuple[Any, Send]:
@@ -303,8 +304,7 @@ def start_check(harness: DiscoveryHarness) -> tuple[Any, Send]:
     harness.runtime.did.clear()
     flow = harness.discovery.once(timeout=2)
     next(flow)
-    flow.send([ONE])
-    step = flow.send([TWO])
+    step = flow.send([ONE, TWO])
     assert isinstance(step, Send)
     assert (step.rpc, step.timeout_seconds) == (MAINTENANCE_STATUS, pytest.approx(2, abs=0.5))
     return flow, step
@@ -347,19 +347,29 @@ def test_closing_the_client_ends_discovery() -> None:
         flow.throw(UNREACHABLE)
 
 
-def test_a_client_with_tls_settings_looks_up_only_the_tls_records() -> None:
-    harness = DiscoveryHarness(discovery_srv="example.com", server_name="example.com")
-    flow = harness.discovery.once()
-    next(flow)
+@pytest.mark.parametrize("is_insecure", [None, True])
+def test_a_domain_with_tls_records_is_not_asked_for_plaintext(is_insecure: bool | None) -> None:
+    harness = DiscoveryHarness(discovery_srv="example.com", insecure_discovery=is_insecure)
     with pytest.raises(StopIteration) as stop:
-        flow.send([ONE])
-    assert stop.value.value == (Endpoint("https://one.example:1"),)
+        respond(harness.discovery.once(), [[ONE]])
+    assert stop.value.value == (Endpoint(ONE_URL),)
+    with pytest.raises(DiscoveryFailed, match="TLS is required"):  # nor by a later sync
+        respond(harness.discovery.once(), [[]])
+
+
+@pytest.mark.parametrize(
+    "settings", [{"server_name": "a", "insecure_discovery": True}, {"insecure_discovery": False}]
+)
+def test_a_client_that_requires_tls_looks_up_only_the_tls_records(settings: dict[str, Any]) -> None:
+    harness = DiscoveryHarness(discovery_srv="example.com", **settings)
+    with pytest.raises(DiscoveryFailed, match=r"-ssl\._tcp\.example\.com \(TLS is required\)"):
+        respond(harness.discovery.once(), [[]])
 
 
 def start_refresh(harness: DiscoveryHarness) -> Any:
     """Discover a TLS endpoint, and return the flow of the next refresh."""
     with pytest.raises(StopIteration):
-        respond(harness.discovery.once(), [[ONE], []])
+        respond(harness.discovery.once(), [[ONE]])
     flows: list[Any] = []
     harness.runtime.spawn = lambda flow, _: flows.append(flow)
     dispatcher = harness.channel.dispatcher
