@@ -212,8 +212,7 @@ class Config:
         self._check_chain_settings()
         _check_credentials(self)
         if self.password_file is not None:  # the application may change its working directory
-            path = os.path.normpath(full_path(self.password_file))
-            object.__setattr__(self, "password_file", path)
+            object.__setattr__(self, "password_file", full_path(self.password_file))
         for name in ("discovery_srv", "discovery_srv_name", "namespace"):
             if getattr(self, name) is not None and not _is_text(getattr(self, name)):
                 raise ConfigError(name, "must be a non-empty string")
