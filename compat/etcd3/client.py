@@ -323,7 +323,7 @@ class MultiEndpointEtcd3Client(KeyValueMethods):
         return int(self._call_unary(self.maintenancestub.Hash, pb.HashRequest()).hash)
 
     def snapshot(self, file_obj: IO[bytes]) -> None:
-        """Download a snapshot from the member that the balancer picks.
+        """Download a snapshot from a member that proves that it has every acknowledged write.
 
         Args:
             file_obj: A binary file that is open for writing.

@@ -61,6 +61,7 @@ async def test_a_majority_ends_what_a_stray_has_granted(cluster, connect):
     await real.put("real", "")
     await real.leases.grant(TTL, id=7)  # a renewal would not notice the change
     await only_stray_reachable(cluster, resets=True)
+    await connect(cluster[0].endpoint).put("history", "")  # a blank stray would serve nothing
     etcd = connect(**ROOT, retry="exactly_once")
     await etcd.put("stray", "")
     lease, lock = await etcd.lease(TTL, id=7).open(), await etcd.lock("door", ttl=TTL).open()

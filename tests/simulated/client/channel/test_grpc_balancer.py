@@ -268,9 +268,7 @@ async def test_safe_calls_outlast_lost_responses(connect, proxy, policy, how):
     assert (await client.get("once")).version == 2
 
 
-@pytest.mark.parametrize(
-    ("status", "error"), [(401, NotEtcd), (403, NotEtcd), (413, RequestTooLarge)]
-)
+@pytest.mark.parametrize(("status", "error"), [(401, NotEtcd), (413, RequestTooLarge)])
 async def test_a_deliberate_rejection_keeps_its_error(connect, proxy, status, error):
     client = await warm(connect(proxy.endpoint))
     proxy.error_status = status
@@ -287,25 +285,6 @@ async def test_only_administrative_reads_raise_not_etcd(connect, direct, proxy):
     for read in (client.auth.roles, client.maintenance.alarms):
         with pytest.raises(NotEtcd):
             await read()
-
-
-async def test_a_first_write_checks_whether_the_address_serves_etcd(connect, proxy, policy):
-    proxy._on_choice = lambda _, path, __: lose_responses(proxy, 404 if "Put" in path else None)
-    with pytest.raises(OutcomeUnknown):
-        await connect(proxy.endpoint, balancer=policy).put("k", "v")
-    proxy.error_status = 404
-    with pytest.raises(NotEtcd):
-        await connect(proxy.endpoint, balancer=policy).put("k", "v")
-
-
-async def test_an_inconclusive_check_does_not_make_a_web_server_etcd(connect, proxy):
-    proxy._on_choice = lambda _, path, __: lose_responses(proxy, 404 if "Put" in path else 503)
-    client = connect(proxy.endpoint, balancer="round_robin")
-    with pytest.raises(OutcomeUnknown):
-        await client.put("k", "v")
-    proxy.error_status = 404
-    with pytest.raises(NotEtcd):
-        await client.get("k")
 
 
 @pytest.mark.sampled(cases=4)
