@@ -60,9 +60,10 @@ def settings_of(flags: Mapping[str, Any]) -> dict[str, Any]:
         settings["keepalive_time"] = max(seconds, MIN_KEEPALIVE_SECONDS) if seconds else None
     if (is_allowed := flags.get("insecure_discovery")) is not None:
         settings["insecure_discovery"] = is_allowed
-    if (written := flags.get("endpoints")) and is_connection_url(written):
+    written = flags.get("endpoints")
+    if written and is_connection_url(written):
         settings["endpoints"] = written
-    elif written:
+    elif written or (written == "" and "discovery_srv" not in settings):  # rejected if empty
         settings["endpoints"] = [Endpoint(url) for url in dict.fromkeys(split_endpoints(written))]
     return settings
 

@@ -92,7 +92,7 @@ _size = partial(click.Option, type=SIZE, metavar="BYTES")
 
 def _join_repeated(ctx: click.Context, param: click.Parameter, lists: Sequence[str]) -> str | None:
     """Join the values of a repeated flag into one comma-separated list."""
-    return ",".join(lists) or None
+    return ",".join(lists) if lists else None
 
 
 def connection_flags() -> list[click.Option]:

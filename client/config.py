@@ -22,14 +22,7 @@ from typing import (
 )
 
 from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_async, is_text, is_token
-from .config_sources.precedence import (
-    PASSWORD_SETTINGS,
-    citing,
-    collect,
-    expand_url,
-    merge,
-    warn_of_empty_file,
-)
+from .config_sources.precedence import PASSWORD_SETTINGS, citing, collect, expand_url, merge
 from .config_sources.schema import (
     DEFAULT_POLICY,
     DURATIONS,
@@ -215,7 +208,7 @@ class Config:
             object.__setattr__(self, "password_file", full_path(self.password_file))
         for name in ("discovery_srv", "discovery_srv_name", "namespace"):
             if getattr(self, name) is not None and not _is_text(getattr(self, name)):
-                raise ConfigError(name, "must be a non-empty string")
+                raise ConfigError(name, "must be a non-empty string; omit it to use none")
         reject_credentials("discovery_srv", self.discovery_srv or "")
         for name in ("srv_resolver", "password_provider", "token"):
             function = getattr(self, name)
@@ -300,7 +293,7 @@ class Config:
             The merged settings.
 
         Raises:
-            ConfigError: The file cannot be read, or a setting is invalid.
+            ConfigError: The file is empty or cannot be read, or a setting is invalid.
         """
         return resolve_config(file=path, arguments=arguments)
 
@@ -488,7 +481,6 @@ def resolve(
     with citing(sources):
         settings = merge(sources)
         merged = replace(config, **settings) if isinstance(config, Config) else Config(**settings)
-    warn_of_empty_file(sources, Config.endpoints[0].target)
     return Resolved(merged, sources)
 
 

@@ -8,17 +8,12 @@ from contextlib import suppress
 from dataclasses import asdict
 from textwrap import TextWrapper
 from typing import Any, Final
-from warnings import catch_warnings
 
 import click
 
 from ...base import __version__
 from ...client.config import Config, resolve_config
-from ...client.config_sources.precedence import (
-    CONFIG_VARIABLE,
-    ENVIRONMENT_PREFIX,
-    EmptyConfigWarning,
-)
+from ...client.config_sources.precedence import CONFIG_VARIABLE, ENVIRONMENT_PREFIX
 from ...client.doctor import client_settings, examine
 from ...client.doctor.findings import Finding, Severity, by_severity, needs_action, note, problem
 from ...client.doctor.observations import EndpointFacts, Observations
@@ -117,7 +112,7 @@ def _conflicting_settings(flags: Mapping[str, Any]) -> Iterator[Finding]:
     given = []
     for name, read in sources.items():
         # A source may be valid or complete only in combination with the others
-        with suppress(ConfigError), catch_warnings(action="ignore", category=EmptyConfigWarning):
+        with suppress(ConfigError):
             given.append((name, client_settings.given(read())))
     yield from client_settings.contradictions(given)
 

@@ -29,15 +29,22 @@ def read_file(path: PathLike) -> Source:
     """Read ``[etcd_pinwheel]``, ``[tool.etcd_pinwheel]``, or else the whole file.
 
     Raises:
-        ConfigError: The file cannot be read, is malformed, or has an unknown setting.
+        ConfigError: The file cannot be read, is empty or malformed, or has an unknown setting.
     """
     name = os.fspath(path)
+    if not name:
+        raise ConfigError("config", "is empty; set it to the path of a file, or omit it")
     is_url = _URL.search(name) or (_CREDENTIALS.match(name) and not os.path.exists(name))
     if is_url:  # not echoed: it may have a password
         raise ConfigError("config", "must be the path of a file; pass a URL as endpoints")
     parsed = load_document(name)
     document = parsed.values
+    if not document and name != os.devnull:  # as a failed template or mount leaves it
+        fix = "write the client's settings into it, or do not name a file"
+        raise ConfigError(name, f"is empty, which may select another cluster or namespace; {fix}")
     title, settings = _client_table(name, document)
+    if settings.get("namespace", ...) is None:  # in YAML, a template's missing value is null
+        settings = {**settings, "namespace": ""}
 
     def line_of(key: str) -> str:
         line = parsed.line_of(*filter(None, title.split(".")), str(key))
@@ -56,7 +63,6 @@ def read_file(path: PathLike) -> Source:
         _with_empty_tables(settings),
         ambiguous=ambiguous,
         origin=lambda key: f"{name}, {line_of(key)}" if key in settings else "",
-        empty_file="" if document or name == os.devnull else name,
     )
 
 

@@ -12,7 +12,6 @@ from typing import Any, Final
 
 from ..endpoints import PathLike, is_connection_url
 from ..errors import ConfigError
-from ..runtime.warning import warn
 from .schema import DEFAULT_POLICY, NAMES, POLICY_TABLES, check_names, parse_texts
 from .source import Source
 lazy from .file import read_file
@@ -25,13 +24,6 @@ ENVIRONMENT_PREFIX: Final = "ETCD_PINWHEEL_"
 CONFIG_VARIABLE: Final = f"{ENVIRONMENT_PREFIX}CONFIG"
 PASSWORD_SETTINGS: Final = ("password", "password_file", "password_provider")
 """The sources of a password, which exclude each other."""
-
-
-class EmptyConfigWarning(UserWarning):
-    """The configuration file is empty, and no other source has endpoints.
-
-    A failed template or mount leaves such a file, and the client would connect to the local host.
-    """
 
 
 def collect(
@@ -54,7 +46,7 @@ def collect(
         problem = f"must be a Config, a mapping or a path; got {type(config).__name__}"
         raise ConfigError("config", problem)
     if file is None:
-        file, file_origin = environ.get(CONFIG_VARIABLE) or None, f"from {CONFIG_VARIABLE}"
+        file, file_origin = environ.get(CONFIG_VARIABLE), f"from {CONFIG_VARIABLE}"
     if file is not None:
         try:
             sources.insert(0, read_file(file))
@@ -74,6 +66,7 @@ def merge(sources: Sequence[Source]) -> dict[str, Any]:
         for name, error in source.ambiguous.items():
             if name not in settings:
                 raise error
+        _reject_blank_discovery(source.blank, settings)
     if POLICY_TABLES in settings or "balancer_options" in settings:
         settings.pop(POLICY_TABLES, None)
         policy = settings.get("balancer", DEFAULT_POLICY)
@@ -92,13 +85,15 @@ def citing(sources: Sequence[Source], *, ignored: Container[str] = ()) -> Iterat
         raise
 
 
-def warn_of_empty_file(sources: Sequence[Source], default: str) -> None:
-    """Warn if the endpoints were probably meant to come from a file that is empty."""
-    if (name := sources[0].empty_file) and not any(
-        "endpoints" in _with_exclusions(each.settings) for each in sources
-    ):
-        text = f"{name} is empty, so the client uses the default endpoint {default}"
-        warn(text, EmptyConfigWarning)
+def _reject_blank_discovery(blank: Mapping[str, str], settings: Mapping[str, Any]) -> None:
+    """Raise ConfigError if leaving an empty variable unset would select another cluster."""
+    unset = blank.keys() - settings.keys()  # endpoints also decide discovery_srv
+    if "discovery_srv" in unset:
+        problem = "is empty, which would select the default endpoint; set it, or set endpoints"
+        raise ConfigError(blank["discovery_srv"], problem)
+    if "discovery_srv_name" in unset and settings.get("discovery_srv"):
+        problem = "is empty, which would select the records without a suffix; set it, or unset it"
+        raise ConfigError(blank["discovery_srv_name"], problem)
 
 
 def _read_environment(environ: Mapping[str, str]) -> Source:
@@ -112,8 +107,11 @@ def _read_environment(environ: Mapping[str, str]) -> Source:
     texts = {name: environ[variable] for name, variable in variables.items()}
     # After a mistyped separator, a variable's name has the start of its value
     settings = parse_texts(texts, label=lambda name: re.sub(r"[^\w.-].*", "...", variables[name]))
+    blank = {name: variable for name, variable in variables.items() if name not in settings}
     origins = {name: f"from {variables[name]}" for name in settings}
-    return Source(settings, merges_options=True, origin=lambda name: origins.get(name, ""))
+    return Source(
+        settings, merges_options=True, origin=lambda name: origins.get(name, ""), blank=blank
+    )
 
 
 def expand_url(sources: Sequence[Source]) -> Sequence[Source]:

@@ -104,7 +104,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "balancer_options": _options,
     "zone": _optional_string,
     "cluster_id": _optional_string,
-    "namespace": _optional_string,
+    "namespace": str,  # not optional: without it, a client would reach every key
     "timeout": parse_duration,
     "retry": str,
     "retry_policy": _unsupported,

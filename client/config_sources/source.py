@@ -19,5 +19,5 @@ class Source(NamedTuple):
     unless another source provides that setting."""
     origin: Callable[[str], str] = lambda name: ""
     """Returns the variable or the line that has a setting, or "" if there is none."""
-    empty_file: str = ""
-    """The name of the file, if it has no content."""
+    blank: Mapping[str, str] = MappingProxyType({})
+    """The variable of each setting that is left unset because the variable is empty."""

@@ -38,7 +38,6 @@ lazy from .client.channel.endpoint_view import ConnectivityState as Connectivity
 lazy from .client.channel.endpoint_view import EndpointView as EndpointView
 lazy from .client.channel.endpoint_view import HeldWrites as HeldWrites
 lazy from .client.config import Config as Config
-lazy from .client.config_sources.precedence import EmptyConfigWarning as EmptyConfigWarning
 lazy from .client.config_sources.srv import SrvRecord as SrvRecord
 lazy from .client.endpoints import Endpoint as Endpoint
 lazy from .client.endpoints import Tls as Tls

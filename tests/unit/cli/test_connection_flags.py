@@ -139,3 +139,10 @@ def test_an_explicit_flag_overrides_a_conflicting_variable(words, left, monkeypa
     command = Verbs(commands={"get": Verb("get", callback=lambda: None)})
     command.main(words.split(), obj=found, standalone_mode=False)
     assert found.keys() == left
+
+
+def test_empty_endpoints_do_not_select_the_default(pinwheel, etcd_member, monkeypatch):
+    monkeypatch.setenv("ETCD_PINWHEEL_ENDPOINTS", etcd_member.endpoint)
+    assert "at least one endpoint is required" in pinwheel("get", "a", "--endpoints=").err
+    monkeypatch.setenv("ETCDCTL_ENDPOINTS", "")  # etcdctl ignores an empty variable
+    assert pinwheel("get", "a").code == 0

@@ -335,7 +335,7 @@ def test_injected_variables_are_ignored(made: dict[str, str], service: str) -> N
 
 def test_an_empty_variable_sets_nothing(tmp_path: Path) -> None:
     """As ``${CA:-}`` leaves it. What has to be something is not to be empty."""
-    names = ("CA", "CERT", "KEY", "SERVER_NAME", "USERNAME", "PASSWORD", "DISCOVERY_SRV")
+    names = ("CA", "CERT", "KEY", "SERVER_NAME", "USERNAME", "PASSWORD", "INSECURE_DISCOVERY")
     environ = {f"ETCD_PINWHEEL_{name}": "" for name in names}
     assert resolve_config(environ=environ) == Config()
     (tmp_path / "etcd.toml").write_text('ca = "ca.pem"')

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel import Client, Config, ConfigError, EmptyConfigWarning
+from etcd_pinwheel import Client, Config, ConfigError
 from etcd_pinwheel.base.text.limits import MAX_FILE_BYTES
 from etcd_pinwheel.benchmarks.failover.scenario_file import read_scenario
 from tests.support.plugins.skips import not_applicable
@@ -216,15 +216,37 @@ def test_an_endless_file_is_rejected():
 @pytest.mark.parametrize(
     ("name", "text"), [("a.toml", ""), ("a.json", "\n"), ("a.yaml", "# endpoints: [a]\n")]
 )
-def test_an_empty_file_warns_only_if_it_leaves_the_default_endpoint(monkeypatch, name, text):
+def test_an_empty_file_is_rejected(name, text):
     Path(name).write_text(text)
-    with pytest.warns(EmptyConfigWarning, match=f"{name} is empty.* 127.0.0.1:2379") as caught:
-        assert Client(config=name).config == Config()
-    assert [each.filename for each in caught] == [__file__]
-    Client("a", config=name)
+    assert str(rejection(config=name)).startswith(f"{name}: is empty")
+    assert "is empty" in str(rejection("a", config=name))  # it may have had the namespace
     Client(config=os.devnull)
-    monkeypatch.setenv("ETCD_PINWHEEL_ENDPOINTS", "a")
-    Client(config=name)
+
+
+def test_an_empty_namespace_is_rejected_in_every_source(monkeypatch):
+    Path("a.yaml").write_text("timeout: 3\nnamespace:\n")
+    problem = "namespace: must be a non-empty string; omit it to use none"
+    assert str(rejection(config="a.yaml")) == f"{problem} (a.yaml, line 2)"
+    assert str(rejection("etcd://a?namespace=")) == problem
+    monkeypatch.setenv("ETCD_PINWHEEL_NAMESPACE", "")
+    assert str(rejection()) == f"{problem} (from ETCD_PINWHEEL_NAMESPACE)"
+    assert Client(namespace="a/").config.namespace == "a/"
+
+
+@pytest.mark.parametrize(
+    ("name", "selecting", "overriding"),
+    [
+        ("CONFIG", {"endpoints": "a"}, {"config": os.devnull}),
+        ("DISCOVERY_SRV", {}, {"endpoints": "a"}),
+        ("DISCOVERY_SRV_NAME", {"discovery_srv": "example.test"}, {"endpoints": "a"}),
+    ],
+)
+def test_an_empty_variable_never_changes_the_cluster(monkeypatch, name, selecting, overriding):
+    monkeypatch.setenv(f"ETCD_PINWHEEL_{name}", "")
+    message = str(rejection(**selecting))
+    assert "is empty" in message
+    assert f"ETCD_PINWHEEL_{name}" in message
+    Client(**overriding)
 
 
 def test_a_host_that_is_named_like_a_setting_is_shown():

@@ -213,7 +213,6 @@ def test_a_variable_names_the_file_unless_the_caller_does(toml, monkeypatch):
     assert Client().config.balancer == Client(config={}).config.balancer == "round_robin"
     assert Client(config=toml("timeout = 1", "other.toml")).config == Config(timeout=1)
     assert Client(config=Config()).config == Config()
-    assert Config.from_environment(variables(config="")) == Config()
     with pytest.raises(ConfigError, match=r"nowhere\.toml: cannot be read"):
         Config.from_environment(variables(config="nowhere.toml"))
 
