@@ -231,12 +231,17 @@ def _none_given() -> tuple[Url, ...]:
 
 
 def initial_cluster(value: str) -> tuple[tuple[str, tuple[str, ...]], ...]:
-    """Parse ``name=url,name=url,...`` into names and peer URLs. A name may repeat."""
+    """Parse ``name=url,name=url,...`` into names and peer URLs. A name may repeat.
+
+    Like etcd, this skips empty entries, such as the one after the last comma of a template's loop.
+    """
     members: dict[str, tuple[str, ...]] = {}
-    for part in words(utf_8(value)):
+    for part in filter(None, words(utf_8(value))):
         name, equals, peer_url = part.partition("=")
         if not equals or not name:
             raise ValueError(f'expected "name=url": {part}')
         url(peer_url)
         members[name] = (*members.get(name, ()), peer_url)
+    if value and not members:  # an empty result would start a separate cluster of one member
+        raise ValueError('expected at least one "name=url"')
     return tuple(members.items())

@@ -125,6 +125,12 @@ def test_host_names_cannot_be_listened_on(text: str) -> None:
         values.bind_urls(text)
 
 
+@pytest.mark.parametrize("form", ["{a},{b},", ",{a},{b}", "{a},,{b}", "{a}, {b}, "])
+def test_empty_entries_of_the_initial_cluster_are_skipped(form: str) -> None:
+    members = values.initial_cluster(form.format(a="a=http://a:1", b="b=http://b:1"))
+    assert members == (("a", ("http://a:1",)), ("b", ("http://b:1",)))
+
+
 def test_initial_cluster() -> None:
     members = values.initial_cluster("a=http://a:1,b=http://b:1,a=http://a:2")
     assert members == (("a", ("http://a:1", "http://a:2")), ("b", ("http://b:1",)))

@@ -309,7 +309,7 @@ def test_the_members_of_a_cluster() -> None:
     assert settings.notices == ()
 
 
-@pytest.mark.parametrize("members", ["a", "a=", "a=b", "a=http://a:1,", "a=http://a:1/x"])
+@pytest.mark.parametrize("members", ["a", "a=", "a=b", ",", "a=http://a:1/x"])
 def test_an_invalid_cluster(members: str) -> None:
     assert refusal(f"--initial-cluster={members}").startswith(
         f'invalid value "{members}" for --initial-cluster: '
