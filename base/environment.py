@@ -5,6 +5,7 @@ simulation replaces both for its own threads, so it patches nothing and affects 
 Only the durations in spans and in the server's metrics stay real.
 """
 
+import errno
 import os
 import queue
 import select
@@ -22,6 +23,12 @@ from threading import get_ident
 from typing import Any, Final
 lazy import getpass
 lazy from concurrent.futures import Executor, ThreadPoolExecutor
+
+if sys.platform == "darwin":
+    import fcntl
+
+_UNSUPPORTED: Final = (errno.ENOTSUP, errno.ENOTTY, errno.EINVAL)
+"""The errors of file systems that cannot flush a drive, such as network mounts."""
 
 
 class SimulationError(RuntimeError):
@@ -93,6 +100,13 @@ class Environment:
 
     def fsync(self, descriptor: int, *, data_only: bool = False) -> None:
         """Make a file durable. ``data_only`` skips its timestamps where the system allows that."""
+        if sys.platform == "darwin":  # whose fsync leaves the data in the drive's volatile cache
+            try:
+                fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+                return
+            except OSError as error:
+                if error.errno not in _UNSUPPORTED:  # a second attempt could hide lost data
+                    raise
         (getattr(os, "fdatasync", os.fsync) if data_only else os.fsync)(descriptor)
 
     # Threads

@@ -7,6 +7,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final, Self
 
+from ...base import environment
 from ...base.files import move, sync_directory
 from ..errors import InvalidArgument
 from ..platforms import OPEN_FILES_ARE_LOCKED, lock_file
@@ -57,7 +58,7 @@ class PartialFile:
         """Sync the file to disk and rename it, replacing any existing file."""
         with self._errors_with_filename():
             self._file.flush()
-            os.fsync(self._file.fileno())
+            environment.current().fsync(self._file.fileno())
             if not self._is_current(self._stat):
                 raise FileNotFoundError(errno.ENOENT, "removed by another process", str(self._part))
             if OPEN_FILES_ARE_LOCKED:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_pinwheel.base import environment
 from etcd_pinwheel.protos import raftpb, snappb
 from etcd_pinwheel.server_stub.storage.record import extend_crc
 from etcd_pinwheel.server_stub.storage.snapshot import SnapshotFailed, SnapshotFiles
@@ -56,7 +57,7 @@ def test_a_full_disk_leaves_nothing_half_written(
 
     files = SnapshotFiles(tmp_path)
     path = files.save(snapshot(1))
-    monkeypatch.setattr(os, "fsync", full)
+    monkeypatch.setattr(environment.REAL, "fsync", full)
     with pytest.raises(SnapshotFailed, match=rf"{tmp_path}.*\.snap: No space left"):
         files.save(snapshot(2))
     assert list(tmp_path.iterdir()) == [path]
