@@ -1,4 +1,4 @@
-"""Authentication for a mounted console, which leaves it to the host application."""
+"""The users of a mounted console, whose clients come from the host application."""
 
 from collections.abc import Awaitable, Callable, Mapping
 from inspect import isawaitable
@@ -19,7 +19,7 @@ MAX_VISITORS: Final = 1000
 
 
 class GivenClients:
-    """An authenticator that accepts every request and uses the host application's clients."""
+    """An authenticator for authorized requests, which uses the host application's clients."""
 
     def __init__(
         self,

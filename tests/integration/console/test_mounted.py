@@ -27,7 +27,10 @@ class MountedConsole(ServedConsole):
                 self.clients[name] = AsyncClient(self._endpoints, config=config)
             return self.clients[name]
 
-        mounted = Mount("/team/etcd", console(client_of, **self._options))
+        pages = console(
+            client_of, authorize=lambda request: "x-user" in request.headers, **self._options
+        )
+        mounted = Mount("/team/etcd", pages)
         return Starlette(routes=[mounted], lifespan=self._closing_clients)
 
     @asynccontextmanager

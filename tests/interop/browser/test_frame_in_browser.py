@@ -226,12 +226,12 @@ class BehindSignOn(ServedConsole):
     is_signed_on = True
 
     def application(self, etcd):
-        def client_of(request):
+        def authorize(request):
             if not self.is_signed_on:
                 raise HTTPException(303, headers={"location": "/sign-on"})
-            return etcd
+            return True
 
-        return Starlette(routes=[Mount("/team/etcd", mounted(client_of))])
+        return Starlette(routes=[Mount("/team/etcd", mounted(etcd, authorize=authorize))])
 
 
 def test_an_open_page_detects_an_expired_sign_on(open_page, console_cluster, monkeypatch):

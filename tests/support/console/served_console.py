@@ -51,7 +51,7 @@ class ServedConsole:
 
     def application(self, etcd):
         """Return the ASGI application to serve."""
-        return console(etcd, **self._options)
+        return console(etcd, authorize=lambda request: True, **self._options)
 
     def background(self, etcd):
         """Return a context manager that is active while the console is served."""
