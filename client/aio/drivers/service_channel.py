@@ -65,12 +65,9 @@ class AsyncServiceChannel(grpc.aio.Channel):
         self._worker: Background | None = None
         self._closing: set[asyncio.Task[None]] = set()
         self._connecting: asyncio.Task[None] | None = None
-        self._watches: dict[grpc.aio.Channel, asyncio.Task[None]] = {}
-        self._changed = asyncio.Event()
 
     async def _update_targets(self, instances: Iterable[Instance]) -> None:
         self._present.lead_to(await asyncio.to_thread(self._targets.of, instances, resolve))
-        self._notify()
 
     def _connect(self, target: Target) -> grpc.aio.Channel:
         options = self._targets.options(target)
@@ -83,42 +80,26 @@ class AsyncServiceChannel(grpc.aio.Channel):
             loop = asyncio.get_running_loop()
         except RuntimeError:  # the last call outlived the event loop; gRPC closes the channel
             return
-        if watch := self._watches.pop(channel, None):
-            watch.cancel()
         task = loop.create_task(channel.close(None))
         self._closing.add(task)
         task.add_done_callback(self._closing.discard)
 
-    def _notify(self) -> None:
-        self._changed.set()
-        self._changed.clear()
+    async def _await_state(self, is_reached: Callable[[], bool]) -> None:
+        """Poll for a connectivity state.
 
-    def _watch_state(self, try_to_connect: bool) -> grpc.ChannelConnectivity:
-        """Return the state, and arrange for a notification when it may have changed."""
-        for channel in self._present.channels():
-            if channel not in self._watches:
-                watch = self._watch(channel, channel.get_state())
-                self._watches[channel] = asyncio.create_task(watch)
-        return self.get_state(try_to_connect)
-
-    async def _watch(self, channel: grpc.aio.Channel, state: grpc.ChannelConnectivity) -> None:
-        try:
-            await channel.wait_for_state_change(state)
-        finally:
-            self._watches.pop(channel, None)
-            self._notify()
+        gRPC's own watch cannot be canceled, and may never end after a GOAWAY. Freeing the process's
+        last channel would then block the event loop forever.
+        """
+        for delay in poll_delays():
+            if is_reached():
+                return
+            await asyncio.sleep(delay)
 
     async def _wait_for_connection(self, timeout: float | None) -> None:
         """Wait as gRPC would: until a channel is ready, all have failed, or the call times out."""
-
-        async def poll() -> None:
-            for delay in poll_delays():
-                if not self._present.is_connecting():
-                    return
-                await asyncio.sleep(delay)
-
         if self._connecting is None or self._connecting.done():
-            self._connecting = asyncio.create_task(poll())
+            settled = self._await_state(lambda: not self._present.is_connecting())
+            self._connecting = asyncio.create_task(settled)
         await asyncio.wait([self._connecting], timeout=timeout)
 
     def _movable(self, kind: type[_MovableCall], method: Arguments) -> Callable[..., _MovableCall]:
@@ -154,18 +135,20 @@ class AsyncServiceChannel(grpc.aio.Channel):
         return self._present.state(try_to_connect)
 
     async def wait_for_state_change(self, last_observed_state: grpc.ChannelConnectivity) -> None:
-        state = self._watch_state(False)
+        if self.get_state() != last_observed_state:
+            return
         with suppress(NoInstances, InvalidArgument):  # either one counts as a change
-            while state == last_observed_state:
-                await self._changed.wait()
-                state = self._watch_state(False)
+            await self._await_state(lambda: self.get_state() != last_observed_state)
 
     async def channel_ready(self) -> None:
-        state = self._watch_state(True)
-        while state is not READY:
-            await self._changed.wait()
-            with suppress(NoInstances):  # the next instance may be about to register
-                state = self._watch_state(True)
+        def is_ready() -> bool:
+            try:
+                return self.get_state(try_to_connect=True) is READY
+            except NoInstances:  # the next instance may be about to register
+                return False
+
+        if self.get_state(try_to_connect=True) is not READY:
+            await self._await_state(is_ready)
 
     @cleanup
     async def close(self, grace: float | None = None) -> None:
@@ -179,7 +162,6 @@ class AsyncServiceChannel(grpc.aio.Channel):
                 await self._worker.stop()
         finally:
             self._present.close()
-            self._notify()
         if self._closing:
             await asyncio.wait(self._closing)
 
