@@ -3,6 +3,7 @@
 import threading
 from collections.abc import Callable
 from contextlib import suppress
+from contextvars import Context
 
 from ...base import environment
 from ...base.environment import Environment
@@ -14,7 +15,9 @@ class Daemon(threading.Thread):
     def __init__(
         self, work: Callable[[], object], name: str, owner: Environment | None = None
     ) -> None:
-        super().__init__(target=work, name=f"etcd-pinwheel {name}".rstrip(), daemon=True)
+        full_name = f"etcd-pinwheel {name}".rstrip()
+        # With thread_inherit_context, it would keep the variables of the request that started it
+        super().__init__(target=work, name=full_name, daemon=True, context=Context())
         self.environment = owner or environment.current()
 
     def start(self) -> None:

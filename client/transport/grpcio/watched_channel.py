@@ -54,7 +54,10 @@ class WatchedChannel:
         self.channel.subscribe(self._watcher, try_to_connect=True)
 
     def _ended(self, _: weakref.ref[_Token]) -> None:
-        self._last = threading.current_thread()
+        # With thread_inherit_context, the Thread object holds the token until it is unregistered.
+        # Nothing is then left to join, and current_thread() would return a dummy.
+        ident = threading.get_ident()
+        self._last = next((each for each in threading.enumerate() if each.ident == ident), None)
         self._unwatched.set()
 
     def unwatch(self) -> None:
