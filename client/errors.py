@@ -236,6 +236,15 @@ class BulkWriteError(EtcdError):
         return remake, (kind, state | {"unread": () if self.exhausted else None}, *origin)
 
 
+def status_text(code: Code, text: str) -> str:
+    """Return the message of a gRPC status. Proxies send some without one, but etcd never does."""
+    if text.strip():
+        return text
+    if code is Code.UNIMPLEMENTED:
+        return "status UNIMPLEMENTED without a message, as from a proxy that has no route to etcd"
+    return f"status {code.name} without a message, probably from a proxy"
+
+
 class CallError(EtcdError):
     """A call failed.
 
@@ -266,9 +275,9 @@ class CallError(EtcdError):
         reasons: Mapping[str, str] | None = None,
         advice: str = "",
     ) -> None:
-        super().__init__(text)
-        self.text = text
-        """The server's error message, or the transport's if no server responded."""
+        self.text = status_text(code, text)
+        """The server's error message, or the transport's if no server responded. Never empty."""
+        super().__init__(self.text)
         self.code = code
         """The gRPC status code."""
         self.rpc = rpc

@@ -17,7 +17,7 @@ HANGS: Final = Text("it accepts connections but does not respond")
 
 
 class RequestCause(StrEnum):
-    """Why the status request failed although a connection can be established."""
+    """Why a request failed although a connection can be established."""
 
     TIMED_OUT = auto()
     LOGIN_FAILED = auto()
@@ -25,6 +25,7 @@ class RequestCause(StrEnum):
     """The member can neither issue nor learn tokens, so it withholds its status."""
     WRONG_CLUSTER = auto()
     NOT_ETCD = auto()
+    DENIED_BY_PROXY = auto()
 
 
 CERTIFICATE_CAUSES: Final = frozenset(
@@ -43,6 +44,7 @@ _RESPONSIVE_CAUSES: Final = CERTIFICATE_CAUSES | {
     ConnectCause.TLS_UNSUPPORTED,
     RequestCause.LOGIN_FAILED,
     RequestCause.NO_LEADER,
+    RequestCause.DENIED_BY_PROXY,
 }
 
 
@@ -52,7 +54,7 @@ class EndpointFacts:
 
     url: str
     error: str = ""
-    """Why the status request failed. Empty if it succeeded."""
+    """Why the status request failed, or a proxy denied a read. Otherwise empty."""
     cause: ConnectCause | RequestCause | None = None
     """The kind of that failure, which selects the advice. None if it is unknown."""
     auth_failed: bool = False

@@ -10,8 +10,8 @@ from statistics import median
 from typing import Final
 from urllib.parse import urlsplit
 
-from ...protos.etcdserverpb import TxnRequest
-from ...protos.rpcs import KV_TXN
+from ...protos.etcdserverpb import RangeRequest, TxnRequest
+from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..auth.login import is_login_failure
 from ..channel.failure_reason import ConnectCause
 from ..config import Config
@@ -130,11 +130,25 @@ class Examination:
             facts = replace(facts, is_for_root=True)
         except CallError as error:
             facts = _diagnose(error, self._config, endpoint)
+        if not facts.error and (denial := self._denial_by_proxy(endpoint)):
+            cause = RequestCause.DENIED_BY_PROXY
+            return replace(facts, error=denial, cause=cause, is_for_root=False)
         if facts.status is None and not isinstance(facts.cause, ConnectCause):
             facts = self._root_cause(facts, endpoint)
         if facts.cause or self._config.proxy or endpoint.url.startswith("unix"):
             return facts
         return self._port(facts, endpoint)
+
+    def _denial_by_proxy(self, endpoint: Endpoint) -> str:
+        """Return the message with which a proxy denies a read. Only etcd's denial proves health."""
+        read = RangeRequest(key=_PROBE_KEY.encode(), serializable=True)
+        try:
+            self._etcd.call(KV_RANGE, read, endpoint=endpoint.url)
+        except PermissionDenied as error:
+            return "" if error.needs else error.text
+        except CallError:  # the linearizable read reports other failures
+            pass
+        return ""
 
     def _root_cause(self, facts: EndpointFacts, endpoint: Endpoint) -> EndpointFacts:
         """Look for the faults that show up as a failed login, a rejected token or a timeout."""

@@ -48,6 +48,9 @@ _ADVICE: Final[Mapping[ConnectCause | RequestCause | None, Text]] = {
     ),
     RequestCause.TIMED_OUT: Text("Increase --command-timeout, or check the member's load."),
     RequestCause.NOT_ETCD: _OTHER_SERVICE,
+    RequestCause.DENIED_BY_PROXY: Text(
+        "A proxy in front of etcd denies this client's reads. Check its access rules."
+    ),
 }
 
 

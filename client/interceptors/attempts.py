@@ -17,7 +17,7 @@ from ..error_handler.classification import (
     error_class,
 )
 from ..error_handler.decision import READ_ONLY, Idempotency, RetryDecision
-from ..errors import CallError, InvalidArgument, NotSent, OutcomeUnknown, Refused
+from ..errors import CallError, InvalidArgument, NotSent, OutcomeUnknown, Refused, status_text
 from ..runtime import events
 lazy from ..auth.token import TokenRejections
 
@@ -89,14 +89,15 @@ class CallState:
             error_type: type[CallError] = NotSent
             text = _HELD if is_held else "nothing was sent: no endpoint could be reached"
             if failure is not None and not reasons:  # connected, as to a proxy
-                text = f"{text}; last error: {failure.text}"
+                text = f"{text}; last error: {status_text(failure.code, failure.text)}"
             code, hint = Code.UNAVAILABLE, ""
         else:
-            error_type, text, code = error_class(failure), failure.text, failure.code
+            error_type, code = error_class(failure), failure.code
+            text = status_text(code, failure.text)
             reasons = {}
             hint = advice(failure, is_write=self.rpc not in READ_ONLY and not self.only_reads)
             if self._is_write and self.last is not None and failure is not self.last:
-                text = f"{text}; later: {self.last.text}"
+                text = f"{text}; later: {status_text(self.last.code, self.last.text)}"
         error = error_type(
             text,
             code=code,

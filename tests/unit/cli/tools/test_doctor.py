@@ -1,12 +1,16 @@
 """The output of ``pinwheel doctor``."""
 
-from etcd_pinwheel import __version__
+import pytest
+
+from etcd_pinwheel import Client, EtcdError, __version__
 from etcd_pinwheel.cli.tools.doctor import format_finding, summary
 from etcd_pinwheel.client.doctor.findings import by_severity, needs_action, note, problem, warning
 from etcd_pinwheel.client.doctor.observations import EndpointFacts
 from etcd_pinwheel.client.doctor.observe import Examination
 from etcd_pinwheel.client.errors import DiscoveryFailed
+from etcd_pinwheel.protos.errors import Code
 from tests.support.client.observed import seen
+from tests.support.faults.scripted_server import Script, refusal, scripted
 
 
 def test_the_summary_of_a_healthy_cluster():
@@ -76,3 +80,31 @@ def test_a_bad_value_of_a_flags_variable_names_the_variable(pinwheel, monkeypatc
     assert "(from ETCDCTL_CONFIG)" in pinwheel("get", "k").err
     monkeypatch.setenv("ETCDCTL_DIAL_TIMEOUT", "soon")
     assert "ETCDCTL_DIAL_TIMEOUT: must be a duration" in pinwheel("doctor").err
+
+
+@pytest.mark.parametrize(
+    ("code", "text", "expected"),
+    [
+        (Code.UNIMPLEMENTED, "", "a proxy that has no route to etcd"),
+        (Code.PERMISSION_DENIED, "RBAC: access denied", "Check its access rules"),
+        (Code.PERMISSION_DENIED, "", "Check its access rules"),
+        (Code.UNAUTHENTICATED, "", "requires authentication"),
+        (Code.INTERNAL, "", "status INTERNAL without a message"),
+    ],
+)
+def test_a_proxy_that_rejects_everything_is_a_problem(pinwheel, code, text, expected):
+    with scripted(Script((refusal(code.value, text),))) as proxy:
+        ended = pinwheel("doctor", "--endpoints", proxy.endpoint)
+    assert ended.code == 1
+    assert expected in " ".join(ended.out.split())
+    assert "root role" not in ended.out
+
+
+@pytest.mark.parametrize("transport", ["http2"])
+def test_a_status_without_a_message_is_described(transport):
+    with (
+        scripted(Script((refusal(Code.UNIMPLEMENTED.value, ""),))) as proxy,
+        Client(proxy.endpoint, transport=transport) as etcd,
+        pytest.raises(EtcdError, match=r"^status UNIMPLEMENTED without a message"),
+    ):
+        etcd.get("key")
