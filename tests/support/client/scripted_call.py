@@ -37,8 +37,8 @@ class ScriptedCallHarness(ClientHarness):
         assert sum(view.calls for view in views) == len(self.sent)
 
 
-OK = RangeResponse(header=ResponseHeader(revision=7))
-DONE = PutResponse(header=ResponseHeader(revision=8))
+OK = RangeResponse(header=ResponseHeader(cluster_id=7, revision=7))
+DONE = PutResponse(header=ResponseHeader(cluster_id=7, revision=8))
 
 
 def failing(first: int, failure: AttemptFailed, then: Any) -> Callable[[int, Send], Any]:

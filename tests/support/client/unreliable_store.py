@@ -100,6 +100,8 @@ class UnreliableStore(Store):
             answer = self.execute(request) if fate in _DONE else None
         except AttemptFailed as failed:
             answer = failed
+        if isinstance(answer, Message):
+            answer.header.cluster_id = 7  # or the client would distrust it, like kine
         return _HEARD.get(fate, answer)
 
     def arrive(self, position: int, *, stays: bool = False) -> None:

@@ -30,7 +30,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
 )
 from tests.support.client.harness import A, B, C, ClientHarness
 
-HEADER = ResponseHeader(revision=8)
+HEADER = ResponseHeader(cluster_id=7, revision=8)
 REPLIES = {
     rpcs.KV_PUT: PutResponse(header=HEADER),
     rpcs.KV_DELETE_RANGE: DeleteRangeResponse(header=HEADER, deleted=1),
