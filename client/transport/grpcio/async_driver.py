@@ -345,7 +345,10 @@ async def _close(connection: GrpcioConnection) -> None:
         try:
             await asyncio.wait([watcher], timeout=UNWATCHED_SECONDS)
         finally:
-            watcher.cancel()
+            if watcher.cancel():
+                # Freeing the last channel would wait for the pending watch, and block the event
+                # loop. An extra reference keeps grpc.aio running instead.
+                grpc.aio.init_grpc_aio()  # type: ignore[attr-defined]
 
 
 async def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:

@@ -131,6 +131,9 @@ def _options(config: Config) -> Options:
         # One connection, to the first address that accepts it; see ConnectivityTracker
         ("grpc.lb_policy_name", "pick_first"),
         ("grpc.service_config_disable_resolution", 1),
+        # The client retries by itself. gRPC leaks a call that is canceled during its own retry
+        # after a GOAWAY, and the channel then never shuts down.
+        ("grpc.enable_retries", 0),
         ("grpc.enable_http_proxy", 0 if config.proxy is None else 1),
         ("grpc.client_idle_timeout_ms", 2**31 - 1),
         ("grpc.max_send_message_length", -1),
