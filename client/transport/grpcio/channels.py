@@ -217,7 +217,7 @@ def call_failed(error: grpc.RpcError) -> AttemptFailed:
     with it the connection, even after the client is closed.
     """
     error.__traceback__ = None
-    text = error.details() or error.debug_error_string() or ""  # type: ignore[attr-defined]
+    text = error.details() or ""
     code = _CODES.get(error.code(), Code.UNKNOWN)
     return AttemptFailed(code, text)
 
