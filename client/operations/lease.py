@@ -21,7 +21,7 @@ from ...protos.rpcs import (
 from ..arguments import INT64_MAX, INT64_MIN, Duration, Ttl, flag, whole_number, whole_seconds
 from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
-from ..errors import CallError, InvalidArgument, LeaseNotFound, Refused
+from ..errors import CallError, InvalidArgument, LeaseExists, LeaseNotFound, Refused
 from ..interceptors.caller import Caller
 from ..keys import LeaseLike, to_lease_id
 from ..results import Header
@@ -188,6 +188,19 @@ def grant_until_known(caller: Caller, ttl: Ttl, seconds: float) -> Flow[LeaseGra
         lambda left, ambiguous_failures: grant_lease(caller, ttl, 0, left, ambiguous_failures),
         seconds,
     )
+
+
+def ensure_granted(caller: Caller, ttl: Ttl, lease_id: int, seconds: float) -> Flow[bool]:
+    """Grant a lease with this ID, retrying after ambiguous failures. Return False if it exists."""
+
+    def attempt(left: float, ambiguous_failures: list[AttemptError]) -> Flow[bool]:
+        try:
+            yield from grant_lease(caller, ttl, lease_id, left, ambiguous_failures)
+        except LeaseExists:
+            return False
+        return True
+
+    return until_known(attempt, seconds)
 
 
 def revoke_until_known(

@@ -408,6 +408,13 @@ def settings_fallback(app: str, env: str, reason: str) -> None:
         _log("warning", "settings_fallback", app=app, env=env, reason=reason)
 
 
+def mirror_keys_stranded(prefix: str, keys: int | None, reason: str) -> None:
+    """Warn of copied keys that will not expire. Without logging, Python writes this to stderr."""
+    fields = {"prefix": prefix, "keys": keys, "reason": reason}
+    environment.current().record("mirror_keys_stranded", fields)
+    reentrancy.defer_log(lambda: _log("warning", "mirror_keys_stranded", **fields))
+
+
 def background_error(event: str, error: BaseException, **fields: str) -> None:
     """Log an exception from the application's code that has no caller to go to.
 

@@ -31,11 +31,6 @@ def main() -> None:
             progress = new.stop_mirror(prefix)
         if progress is None:
             sys.exit("the mirror was stopped elsewhere")
-        # Leases are not copied, so leased keys would never expire in the new cluster.
-        for page in old.pages(prefix, prefix=True):
-            for kv in page:
-                if kv.lease:
-                    new.delete(kv.key)
         time.sleep(1)  # time for a forgotten writer to write again
         if late := versions(old, prefix, progress.revision) ^ versions(old, prefix):
             key = min(late)[0].decode()

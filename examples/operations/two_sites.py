@@ -27,6 +27,7 @@ with (
         print("the second site has", color(second))
 
         # The first site fails. Stop its mirror permanently, so that it can no longer write here.
+        # This also starts the expiry of copied locks and other leased keys.
         if stopped := second.stop_mirror("app/"):
             print("complete as of", stopped.synced_at, "with", stopped.keys, "key")
         app.put("app/color", "red")  # too late to be replicated

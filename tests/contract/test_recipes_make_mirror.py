@@ -3,7 +3,7 @@
 import pytest
 
 from etcd_pinwheel import MirrorConflict, put
-from tests.support.contract import BRIEF, DEADLINE, contents, fill
+from tests.support.contract import BRIEF, DEADLINE, TTL, contents, fill, granted_ttls
 
 
 @pytest.fixture
@@ -76,3 +76,13 @@ def test_trouble_is_an_alias_of_last_error(etcd, destination):
         with pytest.raises(MirrorConflict):
             mirror.wait(DEADLINE)
         assert "stopped" in mirror.last_error
+
+
+def test_stop_mirror_gives_keys_their_leases(etcd, destination):
+    for number in range(3):
+        etcd.put(f"m/{number}", ttl=TTL + number)
+    with etcd.make_mirror(destination, prefix="m/") as mirror:
+        mirror.sync(timeout=DEADLINE)
+    assert granted_ttls(destination, "m/") == set()
+    assert destination.stop_mirror("m/").leased == 3
+    assert granted_ttls(destination, "m/") == {TTL, TTL + 1, TTL + 2}

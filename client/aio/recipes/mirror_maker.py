@@ -1,10 +1,11 @@
 """Continuous replication of a prefix to another cluster."""
 
 import math
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime
 from types import TracebackType
-from typing import Final, NamedTuple, Self
+from typing import Any, Final, NamedTuple, Self
 
 from ....base import environment
 from ...arguments import Duration, flag, wait_seconds, whole_number
@@ -26,11 +27,16 @@ from ...operations.key_windows import KeyWindows
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.copying import (
     FIRST_PAGE_KEYS,
+    Page,
+    PageDiff,
     Route,
+    Write,
     compare,
     next_page_keys,
+    only_leases,
     share,
     step,
+    with_ttls,
 )
 from ...recipes.mirroring.lag import LagMeter, MirrorLag, Question
 from ...recipes.mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress, overlap
@@ -44,6 +50,7 @@ from ..recipe_core import AsyncRecipeCore, core_of, kv_of
 from ..recipe_core.watches import watch_after
 from ..watch import AsyncWatch
 from .mirror_copy import MAX_OPS, AsyncMirrorCopy, look_at, read_page
+from .mirror_ttls import read_ttls
 from .watch_loop import AsyncWatchLoop
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
@@ -104,6 +111,8 @@ class AsyncMirrorMaker:
         self._windows = KeyWindows()
         self._page_keys = FIRST_PAGE_KEYS
         """Keys to compare per page. Reduced when a page exceeds the request timeout."""
+        self._unrecorded_key: bytes | None = b""
+        """The key at which :meth:`_record_leases` continues, or None once it has read them all."""
 
     # Status
 
@@ -295,6 +304,21 @@ class AsyncMirrorMaker:
             found = await self._source.range(self._route.prefix or b"\0", keys_only=True)
             await self._copy.write((), **MirrorProgress.restart(found.revision, now))
 
+    async def _record_leases(self) -> None:
+        """Record the leases of the keys that a mirror of release 1.1 copied without them.
+
+        No value changes. The watch delivers every key that differs, with its lease.
+        """
+
+        async def write(difference: PageDiff, there: Page) -> None:
+            if writes := only_leases(difference, there):
+                await self._write_page(writes)
+            self._unrecorded_key = difference.next_key
+
+        while self._unrecorded_key is not None:
+            await self._process_page(self._unrecorded_key, 0, write)
+        await self._copy.write((), leased=len(self._copy.recorded))
+
     async def _compare_keys(self, watch: AsyncWatch) -> None:
         """Reconcile the destination with the source, page by page.
 
@@ -326,25 +350,41 @@ class AsyncMirrorMaker:
         return self._position > before
 
     async def _compare_page(self, next_key: bytes) -> None:
+        copy = self._copy
+
+        async def write(difference: PageDiff, _: Page) -> None:
+            then = copy.progress.compared(
+                self._position, difference.keys, difference.next_key, difference.latest
+            )
+            await self._write_page(difference.writes, **then)
+
+        await self._process_page(next_key, self._position, write)
+        self._reached(self._position)
+
+    async def _process_page(
+        self, next_key: bytes, revision: int, write: Callable[[PageDiff, Page], Awaitable[None]]
+    ) -> None:
+        """Compare a page, pass the result and the destination's page to ``write``, and time it."""
         copy, prefix, limit = self._copy, self._route.prefix, self._page_keys
         first = next_key or prefix or b"\0"
         began = monotonic()
         try:
             found = await read_page(
-                self._source, first, prefix, limit, windows=self._windows, revision=self._position
+                self._source, first, prefix, limit, windows=self._windows, revision=revision
             )
             there = await copy.page(next_key, limit)
-            difference = compare(self._route.source_page(found), there)
-            then = copy.progress.compared(
-                self._position, difference.keys, difference.next_key, difference.latest
-            )
-            await copy.write_page(difference.writes, **then)
+            await write(compare(self._route.source_page(found), there, copy.recorded), there)
         except TimedOut:  # the network may be slow
             self._page_keys = max(1, limit // 4)
             raise
         was_quick = monotonic() - began < self._core.resolve_timeout() / 4
         self._page_keys = next_page_keys(limit, found.kvs, was_quick=was_quick)
-        self._reached(self._position)
+
+    async def _write_page(self, writes: list[Write], **progress: Any) -> None:
+        await self._copy.write_page(with_ttls(writes, await self._read_ttls(writes)), **progress)
+
+    async def _read_ttls(self, writes: Iterable[Write]) -> dict[int, int]:
+        return await read_ttls(self._core, self._copy.progress.cluster_id, writes)
 
     async def _apply_watch(self) -> None:
         """Apply the source's changes, first finishing the key comparison if it is incomplete."""
@@ -355,6 +395,8 @@ class AsyncMirrorMaker:
             self._watch = watch
             try:
                 await self._check_history()  # first, because applying changes moves the witness
+                if self._copy.progress.leased is None:
+                    await self._record_leases()
                 await self._compare_keys(watch)
                 while (
                     batch := await watch.next_batch()
@@ -365,20 +407,19 @@ class AsyncMirrorMaker:
                 self._watch = None
 
     async def _apply_next(self, watch: AsyncWatch, batch: WatchBatch | None) -> None:
-        """Apply a batch, possibly merged with later ones, or a progress notification."""
+        """Apply a batch and those that have arrived after it, or a progress notification."""
         if batch is not None and not batch.is_progress:
-            batches, batch = await self._merge_batches(watch, batch)
+            batches, batch = await self._take_batches(watch, batch)
             await self._apply(batches)
         if batch is not None:
             await self._apply_progress(batch)
 
-    async def _merge_batches(
+    async def _take_batches(
         self, watch: AsyncWatch, batch: WatchBatch
     ) -> tuple[list[WatchBatch], WatchBatch | None]:
-        """Return the batches to write together, and the progress notification after them if any."""
+        """Return the batches that have arrived, and the progress notification after them if any."""
         batches, filled = [batch], share(batch)
-        merges = self._merge or self._is_comparing  # the replica mixes revisions until then anyway
-        while merges and filled < 1:
+        while filled < 1:
             try:
                 following = await watch.next_batch(0)
             except WaitTimedOut:
@@ -390,12 +431,25 @@ class AsyncMirrorMaker:
         return batches, None
 
     async def _apply(self, batches: list[WatchBatch]) -> None:
-        """Write the changes of one or more revisions."""
+        """Write the changes of some revisions, merged or one by one."""
+        merges = self._merge or self._is_comparing  # the replica mixes revisions until then anyway
+        groups = [batches] if merges else [[batch] for batch in batches]
+        # Reading the TTLs of all revisions at once saves a round trip to the source for each
+        end = self._copy.progress.next_key
+        ttls = await self._read_ttls(
+            write for group in groups for write in step(group, self._route, end=end).writes
+        )
+        for group in groups:
+            await self._write_revisions(group, ttls)
+            self._watch_loop.backoff.reset()
+
+    async def _write_revisions(self, batches: list[WatchBatch], ttls: dict[int, int]) -> None:
+        """Write the changes of one or more revisions as one."""
         copy = self._copy
         then = step(batches, self._route, copy.progress.witness, copy.progress.next_key)
         if then.writes:
             await copy.write_revision(
-                then.writes,
+                with_ttls(then.writes, ttls),
                 then.revision,
                 keys=copy.progress.grown(then.growth),
                 synced_at=self._synced_at(),

@@ -1,13 +1,15 @@
 """Computation of the writes that replicate one cluster's keys to another (sans-I/O)."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from hashlib import sha256
 from operator import attrgetter
 from typing import Final, NamedTuple
 
 from ...operations.txn import Op, Txn, delete, put
 from ...results import KeyValue, RangeResult
 from ...streams.watch import EventType, WatchBatch
+from .leased_keys import record_value, records_prefix
 from .progress import OWN_KEYS
 
 PAGE_KEYS: Final = 1000
@@ -25,6 +27,15 @@ class Write(NamedTuple):
     """The key's name in the source."""
     value: bytes | None
     """The new value, or None to delete the key."""
+    lease: int = 0
+    """The ID of the key's lease in the source, or 0."""
+    ttl_seconds: int = 0
+    """The TTL of that lease, once :func:`with_ttls` has added it."""
+
+
+def with_ttls(writes: Iterable[Write], ttls: Mapping[int, int]) -> list[Write]:
+    """Add the TTLs, given by lease ID, to the writes of leased keys."""
+    return [each._replace(ttl_seconds=ttls[each.lease]) if each.lease else each for each in writes]
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,10 +49,7 @@ class Page:
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """The mapping from source keys to destination keys.
-
-    Leases are not copied. A leased key is deleted in the destination when the source deletes it.
-    """
+    """The mapping from source keys to destination keys."""
 
     prefix: bytes
     dest_prefix: bytes
@@ -64,6 +72,19 @@ class Route:
         """Return the operation that applies a write to the destination."""
         dest_key = self.there(write.key)
         return delete(dest_key) if write.value is None else put(dest_key, write.value)
+
+    def record_op(self, write: Write, scope: bytes) -> Op:
+        """Return the operation that records a write's lease, or that it has none (leased_keys.py).
+
+        ``scope`` identifies the mirror. Each source lease maps to its own ID in the destination.
+        The source's ID would not do, because it may be in use there, or be renewed by its owner.
+        """
+        record_key = records_prefix(self.dest_prefix) + write.key[len(self.prefix) :]
+        if not write.lease:
+            return delete(record_key)
+        digest = sha256(b"%d %d %s" % (write.lease, write.ttl_seconds, scope)).digest()
+        lease_id = int.from_bytes(digest[:8]) >> 1 or 1
+        return put(record_key, record_value(lease_id, write.ttl_seconds))
 
     def source_page(self, found: RangeResult) -> Page:
         """Convert a range read of the source to a page."""
@@ -104,16 +125,22 @@ class PageDiff:
     """The most recently modified source key, and its mod_revision."""
 
 
-def compare(source: Page, destination: Page) -> PageDiff:
-    """Compare two pages that start at the same key, over the range that both cover."""
+def compare(source: Page, destination: Page, recorded: Container[bytes] = ()) -> PageDiff:
+    """Compare two pages that start at the same key, over the range that both cover.
+
+    ``recorded`` has the keys for which the destination has a lease record.
+    """
     last = min((each.last for each in (source, destination) if each.last is not None), default=None)
     wanted = {key: kv for key, kv in source.kvs.items() if last is None or key <= last}
     present = {key: kv for key, kv in destination.kvs.items() if last is None or key <= last}
     writes = [Write(key, None) for key in present.keys() - wanted.keys()]
     for key, kv in wanted.items():
         found = present.get(key)
-        if found is None or found.value != kv.value or found.lease:
-            writes.append(Write(key, kv.value))
+        is_equal = found is not None and found.value == kv.value and not found.lease
+        # The pages do not show whether a record is current, so it is written again with its key
+        needs_record = kv.lease or key in recorded
+        if needs_record or not is_equal:
+            writes.append(Write(key, kv.value, kv.lease))
     latest = max(((kv.mod_revision, key) for key, kv in wanted.items()), default=None)
     return PageDiff(
         sorted(writes, key=attrgetter("key")),
@@ -121,6 +148,12 @@ def compare(source: Page, destination: Page) -> PageDiff:
         None if last is None else last + b"\0",
         latest and (latest[1], latest[0]),
     )
+
+
+def only_leases(difference: PageDiff, destination: Page) -> list[Write]:
+    """Return the writes that record a lease and leave the destination's value as it is."""
+    values = {key: kv.value for key, kv in destination.kvs.items()}
+    return [each for each in difference.writes if each.lease and values.get(each.key) == each.value]
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,7 +179,7 @@ def step(
 
     ``known`` is the witness before these revisions. Keys from ``end`` on, if given, are skipped.
     """
-    values: dict[bytes, bytes | None] = {}
+    writes: dict[bytes, Write] = {}
     revision = growth = 0
     for batch in batches:
         revision = batch.revision
@@ -154,11 +187,12 @@ def step(
             if not route.is_copied(event.key) or (end is not None and event.key >= end):
                 continue
             is_put = event.type is EventType.PUT
-            values[event.key] = event.value if is_put else None
+            value, lease = (event.value, event.kv.lease) if is_put else (None, 0)
+            writes[event.key] = Write(event.key, value, lease)
             growth += event.is_create if is_put else -1
             if is_put:
                 known = event.key, event.revision
-    return RevisionDelta(revision, [Write(*each) for each in values.items()], growth, known)
+    return RevisionDelta(revision, list(writes.values()), growth, known)
 
 
 def share(batch: WatchBatch) -> float:

@@ -42,6 +42,10 @@ class MirrorProgress:
         witness: The most recently put key and the revision of that put, if any. It detects a
             restored source, whose history differs. Deleting the key later does not affect it.
         term: The source's latest Raft term, or 0 if unknown. A restore resets the term.
+        leased: The number of copied keys that have a lease in the source. None if they are not all
+            known, because a mirror of release 1.1 wrote the copy.
+        stranded: The number of leased keys that will not expire, because the user who called
+            ``stop_mirror`` may not write them.
     """
 
     cluster_id: int
@@ -56,6 +60,8 @@ class MirrorProgress:
     part: tuple[int, int] | None = None
     witness: tuple[bytes, int] | None = None
     term: int = 0
+    leased: int | None = 0
+    stranded: int = 0
 
     def to_bytes(self) -> bytes:
         """Serialize the checkpoint as the value of the progress key.
@@ -75,6 +81,7 @@ class MirrorProgress:
             "part": self.part,
             "witness": self.witness and (text_of(self.witness[0]), self.witness[1]),
             "term": self.term,
+            "leased": self.leased,
         }
         return json.dumps(fields).encode()
 
@@ -87,6 +94,7 @@ class MirrorProgress:
         try:
             fields: dict[str, Any] = parse_json(value)
             next_key, part, witness = fields["next_key"], fields["part"], fields["witness"]
+            leased = fields.get("leased")
             return cls(
                 int(fields["cluster"], 16),
                 bytes_of(fields["prefix"]),
@@ -100,6 +108,7 @@ class MirrorProgress:
                 None if part is None else (_int64(part[0]), _int64(part[1])),
                 None if witness is None else (bytes_of(witness[0]), _int64(witness[1])),
                 _int64(fields.get("term", 0)),
+                None if leased is None else _int64(leased),
             )
         except ValueError, KeyError, TypeError, AttributeError, IndexError:
             return None
@@ -150,7 +159,10 @@ class MirrorProgress:
 
     def __str__(self) -> str:
         at = self.synced_at and self.synced_at.astimezone(UTC).isoformat(" ", "seconds")
-        return f"revision {self.revision} of cluster {self.cluster_id:x}, complete as of {at}"
+        text = f"revision {self.revision} of cluster {self.cluster_id:x}, complete as of {at}"
+        return (
+            f"{text}, leased keys that will not expire: {self.stranded}" if self.stranded else text
+        )
 
 
 def progress_key(dest_prefix: bytes) -> bytes:

@@ -1,5 +1,5 @@
 # Generated from client/aio/recipes/mirror_copy.py by client/regenerate.py: edit that file.
-"""The destination side of a mirror: the replicated keys and the progress key."""
+"""The destination side of a mirror: the replicated keys, their records and the progress key."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -25,7 +25,7 @@ from ...keys import prefix_end
 from ...operations.compare import mod_revision
 from ...operations.key_windows import KeyWindows
 from ...operations.kv import range_request
-from ...operations.txn import Txn, get, put
+from ...operations.txn import Op, Txn, get, put
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.copying import (
     PAGE_KEYS,
@@ -36,6 +36,7 @@ from ...recipes.mirroring.copying import (
     max_nested,
     nested,
 )
+from ...recipes.mirroring.leased_keys import LEASED, records_prefix
 from ...recipes.mirroring.progress import (
     MIRRORS,
     UNCOUNTED,
@@ -45,7 +46,7 @@ from ...recipes.mirroring.progress import (
     progress_key,
 )
 from ...recipes.mirroring.takeover import Destination, Source, interference, rejection_reason
-from ...results import KeyValue, RangeResult
+from ...results import Header, KeyValue, RangeResult
 from ..kv import KV
 from ..recipe_core import core_of
 from ..recipe_core.leases import leases_of
@@ -81,6 +82,8 @@ class MirrorCopy:
         """The progress that this mirror last wrote."""
         self.written = 0
         """The number of keys written or deleted."""
+        self.recorded: set[bytes] = set()
+        """The source keys that have a lease record. Other keys cost no extra operation."""
 
     # Startup
 
@@ -90,8 +93,8 @@ class MirrorCopy:
         Raises:
             MirrorConflict: Mirroring would destroy data, and ``overwrite`` does not allow that.
         """
-        mirrors = self._kv.get_prefix(MIRRORS)
-        cluster_id = mirrors.header.cluster_id
+        header, mirrors = _read_progress_keys(self._kv)
+        cluster_id = header.cluster_id
         written = {kv.key: kv for kv in mirrors}
         other = overlapping(self._route.dest_prefix, written)
         if other is not None:
@@ -117,7 +120,7 @@ class MirrorCopy:
         if found is not None and found.keys == UNCOUNTED and found.revision < facts.revision:
             is_lost = self._is_compacted(source, found.revision + 1, facts.revision)
             facts = facts._replace(has_compacted=is_lost)
-        there = self._contents(mirrors.revision)
+        there = self._contents(header.revision)
         reason = rejection_reason(found, self._revision, self._route.prefix, facts, there)
         if found is None and start_revision:
             reason = ""
@@ -129,7 +132,10 @@ class MirrorCopy:
             )
         begun = None
         if found is None or reason:
-            begun = MirrorProgress(facts.cluster_id, self._route.prefix, 0, term=facts.term)
+            self._load_records()  # an earlier mirror may have left some
+            begun = MirrorProgress(
+                facts.cluster_id, self._route.prefix, 0, term=facts.term, leased=len(self.recorded)
+            )
             if not start_revision:
                 begun = replace(begun, **MirrorProgress.restart(facts.revision, now))
             else:
@@ -203,7 +209,8 @@ class MirrorCopy:
     def _check_is_no_loop(self, source: KV, destination_id: int) -> None:
         """Reject mirroring a replica back to its origin, which would replicate changes forever."""
         with suppress(PermissionDenied):
-            for kv in source.get_prefix(MIRRORS):
+            _, mirrors = _read_progress_keys(source)
+            for kv in mirrors:
                 there, back = kv.key.removeprefix(MIRRORS), MirrorProgress.of(kv.value)
                 if (
                     back is not None
@@ -242,6 +249,14 @@ class MirrorCopy:
             MirrorConflict: Another mirror has taken over, or this mirror was stopped.
         """
         self._adopt(self._kv.get(self._key))
+        self._load_records()
+
+    def _load_records(self) -> None:
+        prefix = records_prefix(self._route.dest_prefix)
+        recorded: set[bytes] = set()
+        for page in self._kv.pages(prefix, prefix=True, keys_only=True):
+            recorded.update(self._route.prefix + kv.key.removeprefix(prefix) for kv in page)
+        self.recorded = recorded
 
     def _adopt(self, kv: KeyValue | None) -> None:
         found = None if kv is None else MirrorProgress.of(kv.value)
@@ -282,12 +297,19 @@ class MirrorCopy:
 
     def write(self, writes: Sequence[Write], **progress: Any) -> None:
         """Write keys and progress in one revision, or raise RequestTooLarge."""
+        added = {each.key for each in writes if each.lease} - self.recorded
+        removed = {each.key for each in writes if not each.lease} & self.recorded
         then = replace(self.progress, number=next(self._numbers), **progress)
+        if writes and then.leased is not None:
+            then = replace(then, leased=len(self.recorded) + len(added) - len(removed))
         value = then.to_bytes()
+        flat_ops = self._ops(writes)
         while True:
-            if len(writes) > max_nested(self._max_ops - 1):
+            # A key and its record cannot be split, whatever the limit
+            room = self._max_ops - 1 if len(writes) > 1 else len(flat_ops)
+            if len(flat_ops) > max_nested(room):
                 raise RequestTooLarge(TOO_MANY_OPS.text, code=TOO_MANY_OPS.code, rpc=KV_TXN.path)
-            ops = nested([self._route.op(write) for write in writes], self._max_ops - 1)
+            ops = nested(flat_ops, room)
             txn = (
                 Txn()
                 .when(mod_revision(self._key) == self._revision)
@@ -310,6 +332,15 @@ class MirrorCopy:
             if present[0].value != value:
                 raise _late_write()
         self.written += len(writes)
+        self.recorded |= added
+        self.recorded -= removed
+
+    def _ops(self, writes: Sequence[Write]) -> list[Op]:
+        """Return the operations on the keys and on their lease records."""
+        route = self._route
+        scope = b"%x %s" % (self.progress.cluster_id, core_of(self._kv).full_key(self._key))
+        with_record = [each for each in writes if each.lease or each.key in self.recorded]
+        return [*map(route.op, writes), *(route.record_op(each, scope) for each in with_record)]
 
     def write_page(self, writes: Sequence[Write], **progress: Any) -> None:
         """Apply writes that need not be atomic, in as many revisions as necessary.
@@ -351,6 +382,14 @@ class MirrorCopy:
             if is_last:
                 return
             done += size
+
+
+def _read_progress_keys(kv: KV) -> tuple[Header, list[KeyValue]]:
+    """Read the progress keys of all mirrors into a cluster, but not the records among them."""
+    records = MIRRORS + LEASED
+    before = kv.range(MIRRORS, records)
+    after = kv.range(prefix_end(records), prefix_end(MIRRORS), revision=before.revision)
+    return before.header, [*before, *after]
 
 
 def look_at(source: KV, found: MirrorProgress | None, prefix: bytes) -> Source:

@@ -2,10 +2,11 @@
 """Continuous replication of a prefix to another cluster."""
 
 import math
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime
 from types import TracebackType
-from typing import Final, NamedTuple, Self
+from typing import Any, Final, NamedTuple, Self
 
 from ....base import environment
 from ...arguments import Duration, flag, wait_seconds, whole_number
@@ -27,11 +28,16 @@ from ...operations.key_windows import KeyWindows
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.copying import (
     FIRST_PAGE_KEYS,
+    Page,
+    PageDiff,
     Route,
+    Write,
     compare,
     next_page_keys,
+    only_leases,
     share,
     step,
+    with_ttls,
 )
 from ...recipes.mirroring.lag import LagMeter, MirrorLag, Question
 from ...recipes.mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress, overlap
@@ -45,6 +51,7 @@ from ..recipe_core import RecipeCore, core_of, kv_of
 from ..recipe_core.watches import watch_after
 from ..watch import Watch
 from .mirror_copy import MAX_OPS, MirrorCopy, look_at, read_page
+from .mirror_ttls import read_ttls
 from .watch_loop import WatchLoop
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
@@ -105,6 +112,8 @@ class MirrorMaker:
         self._windows = KeyWindows()
         self._page_keys = FIRST_PAGE_KEYS
         """Keys to compare per page. Reduced when a page exceeds the request timeout."""
+        self._unrecorded_key: bytes | None = b""
+        """The key at which :meth:`_record_leases` continues, or None once it has read them all."""
 
     # Status
 
@@ -296,6 +305,21 @@ class MirrorMaker:
             found = self._source.range(self._route.prefix or b"\0", keys_only=True)
             self._copy.write((), **MirrorProgress.restart(found.revision, now))
 
+    def _record_leases(self) -> None:
+        """Record the leases of the keys that a mirror of release 1.1 copied without them.
+
+        No value changes. The watch delivers every key that differs, with its lease.
+        """
+
+        def write(difference: PageDiff, there: Page) -> None:
+            if writes := only_leases(difference, there):
+                self._write_page(writes)
+            self._unrecorded_key = difference.next_key
+
+        while self._unrecorded_key is not None:
+            self._process_page(self._unrecorded_key, 0, write)
+        self._copy.write((), leased=len(self._copy.recorded))
+
     def _compare_keys(self, watch: Watch) -> None:
         """Reconcile the destination with the source, page by page.
 
@@ -327,25 +351,41 @@ class MirrorMaker:
         return self._position > before
 
     def _compare_page(self, next_key: bytes) -> None:
+        copy = self._copy
+
+        def write(difference: PageDiff, _: Page) -> None:
+            then = copy.progress.compared(
+                self._position, difference.keys, difference.next_key, difference.latest
+            )
+            self._write_page(difference.writes, **then)
+
+        self._process_page(next_key, self._position, write)
+        self._reached(self._position)
+
+    def _process_page(
+        self, next_key: bytes, revision: int, write: Callable[[PageDiff, Page], None]
+    ) -> None:
+        """Compare a page, pass the result and the destination's page to ``write``, and time it."""
         copy, prefix, limit = self._copy, self._route.prefix, self._page_keys
         first = next_key or prefix or b"\0"
         began = monotonic()
         try:
             found = read_page(
-                self._source, first, prefix, limit, windows=self._windows, revision=self._position
+                self._source, first, prefix, limit, windows=self._windows, revision=revision
             )
             there = copy.page(next_key, limit)
-            difference = compare(self._route.source_page(found), there)
-            then = copy.progress.compared(
-                self._position, difference.keys, difference.next_key, difference.latest
-            )
-            copy.write_page(difference.writes, **then)
+            write(compare(self._route.source_page(found), there, copy.recorded), there)
         except TimedOut:  # the network may be slow
             self._page_keys = max(1, limit // 4)
             raise
         was_quick = monotonic() - began < self._core.resolve_timeout() / 4
         self._page_keys = next_page_keys(limit, found.kvs, was_quick=was_quick)
-        self._reached(self._position)
+
+    def _write_page(self, writes: list[Write], **progress: Any) -> None:
+        self._copy.write_page(with_ttls(writes, self._read_ttls(writes)), **progress)
+
+    def _read_ttls(self, writes: Iterable[Write]) -> dict[int, int]:
+        return read_ttls(self._core, self._copy.progress.cluster_id, writes)
 
     def _apply_watch(self) -> None:
         """Apply the source's changes, first finishing the key comparison if it is incomplete."""
@@ -356,6 +396,8 @@ class MirrorMaker:
             self._watch = watch
             try:
                 self._check_history()  # first, because applying changes moves the witness
+                if self._copy.progress.leased is None:
+                    self._record_leases()
                 self._compare_keys(watch)
                 while (batch := watch.next_batch()) is not None and not self._watch_loop.is_over:
                     self._apply_next(watch, batch)
@@ -364,20 +406,19 @@ class MirrorMaker:
                 self._watch = None
 
     def _apply_next(self, watch: Watch, batch: WatchBatch | None) -> None:
-        """Apply a batch, possibly merged with later ones, or a progress notification."""
+        """Apply a batch and those that have arrived after it, or a progress notification."""
         if batch is not None and not batch.is_progress:
-            batches, batch = self._merge_batches(watch, batch)
+            batches, batch = self._take_batches(watch, batch)
             self._apply(batches)
         if batch is not None:
             self._apply_progress(batch)
 
-    def _merge_batches(
+    def _take_batches(
         self, watch: Watch, batch: WatchBatch
     ) -> tuple[list[WatchBatch], WatchBatch | None]:
-        """Return the batches to write together, and the progress notification after them if any."""
+        """Return the batches that have arrived, and the progress notification after them if any."""
         batches, filled = [batch], share(batch)
-        merges = self._merge or self._is_comparing  # the replica mixes revisions until then anyway
-        while merges and filled < 1:
+        while filled < 1:
             try:
                 following = watch.next_batch(0)
             except WaitTimedOut:
@@ -389,12 +430,25 @@ class MirrorMaker:
         return batches, None
 
     def _apply(self, batches: list[WatchBatch]) -> None:
-        """Write the changes of one or more revisions."""
+        """Write the changes of some revisions, merged or one by one."""
+        merges = self._merge or self._is_comparing  # the replica mixes revisions until then anyway
+        groups = [batches] if merges else [[batch] for batch in batches]
+        # Reading the TTLs of all revisions at once saves a round trip to the source for each
+        end = self._copy.progress.next_key
+        ttls = self._read_ttls(
+            write for group in groups for write in step(group, self._route, end=end).writes
+        )
+        for group in groups:
+            self._write_revisions(group, ttls)
+            self._watch_loop.backoff.reset()
+
+    def _write_revisions(self, batches: list[WatchBatch], ttls: dict[int, int]) -> None:
+        """Write the changes of one or more revisions as one."""
         copy = self._copy
         then = step(batches, self._route, copy.progress.witness, copy.progress.next_key)
         if then.writes:
             copy.write_revision(
-                then.writes,
+                with_ttls(then.writes, ttls),
                 then.revision,
                 keys=copy.progress.grown(then.growth),
                 synced_at=self._synced_at(),

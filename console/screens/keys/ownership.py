@@ -10,6 +10,7 @@ from typing import Final, Literal, TypeAlias
 
 from ....client.config import EXACTLY_ONCE_PREFIX
 from ....client.recipes.configuration.release import ROOT
+from ....client.recipes.mirroring.leased_keys import LEASED
 from ....client.recipes.mirroring.progress import MIRRORS
 from ...sources.blockers import LOCK_WORD
 
@@ -48,7 +49,7 @@ _BY_NAME: Final[dict[Kind, re.Pattern[bytes]]] = {
     ),
     "once": re.compile(rb"\.once/done/."),
     "marker": re.compile(re.escape(EXACTLY_ONCE_PREFIX.encode())),
-    "mirror": re.compile(re.escape(MIRRORS)),
+    "mirror": re.compile(b"%s|%s" % (re.escape(MIRRORS), re.escape(LEASED))),
 }
 _LEASE_ID: Final = re.compile(rb"/(?!\d+\Z)(?:[1-7][0-9a-f]{15}|[1-9a-f][0-9a-f]{13,14})\Z")
 """A last segment like the 63-bit lease IDs that etcd generates, but unlike a timestamp."""

@@ -411,7 +411,7 @@ async def make_mirror(run):
         assert mirror.copied == run.n
 
 
-@workload("stop_mirror", "Stop one of n mirrors")
+@workload("stop_mirror", "Stop one of n mirrors without leased keys")
 async def stop_mirror(run):
     source, destination = await run.client(), await run.client()
     prefixes = [f"copy/{position}/" for position in range(run.n)]

@@ -69,7 +69,7 @@ def test_a_full_copy_skips_the_clients_internal_keys(
         held = copy.get("held")
         assert held is not None
         assert held.lease == 0
-        assert copy.count("__etcd_pinwheel/", prefix=True) == 1, "the progress"
+        assert copy.count("__etcd_pinwheel/", prefix=True) == 2, "the progress and a record"
         direct.leases.revoke(lease.id)
         mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"x": "1"}

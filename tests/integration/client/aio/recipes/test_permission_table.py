@@ -324,7 +324,7 @@ async def release_reader(run):
 
 async def copy_keys(run, source, destination):
     prefixes = {"prefix": f"{run.name}/", "dest_prefix": f"{run.name}-to/"}
-    await run.root.put(f"{run.name}/old", "v")
+    await run.root.put(f"{run.name}/old", "v", ttl=600)
     async with source.make_mirror(destination, **prefixes) as mirror:
         await mirror.sync()
         await run.root.put(f"{run.name}/new", "v")
@@ -345,7 +345,7 @@ async def mirror_destination(run):
 @scenario("stop_mirror", "User of the destination")
 async def stop_mirror(run):
     await copy_keys(run, run.root, run.root)
-    assert await run.user.stop_mirror(f"{run.name}-to/")
+    assert not (await run.user.stop_mirror(f"{run.name}-to/")).stranded
 
 
 # The tests

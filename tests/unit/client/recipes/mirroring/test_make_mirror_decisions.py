@@ -72,7 +72,7 @@ def test_comparing_makes_the_copy_equal(
     start: bytes | None = b""
     while start is not None:
         difference = compare(pages_of(source, start, size), pages_of(before, start, copy_size))
-        for key, value in difference.writes:
+        for key, value, *_ in difference.writes:
             written.append(key)
             if value is None:
                 del copy[key]

@@ -1,0 +1,259 @@
+"""The leased keys of a mirror stay until ``stop_mirror``, and then expire."""
+
+import asyncio
+import json
+
+import pytest
+
+from etcd_pinwheel import Interceptor, MirrorConflict, put
+from etcd_pinwheel.client.aio.recipes.mirror_ttls import read_ttls
+from etcd_pinwheel.client.recipes.mirroring.copying import Write
+from etcd_pinwheel.protos import rpcs
+from tests.support.faults.simulated import simulated
+from tests.support.secured.simulated import ALICE, ROOT, enable_auth
+
+pytestmark = simulated(size=1)
+
+TTL = 10
+OWN = "__etcd_pinwheel/"
+
+
+class Hook(Interceptor):
+    """Calls a function before each request of one RPC."""
+
+    def __init__(self, rpc, function):
+        self._rpc, self._function = rpc, function
+
+    def before(self, call):
+        if call.rpc is self._rpc:
+            self._function(call.request)
+
+
+def mirror(source, destination, **options):
+    return source.make_mirror(destination, **{"prefix": "s/", "dest_prefix": "d/", **options})
+
+
+async def copy(source, destination, **options):
+    async with mirror(source, destination, **options) as running:
+        await running.sync()
+    return running
+
+
+async def leases(etcd, prefix="d/"):
+    found = await etcd.get_prefix(prefix)
+    return {kv.key.decode().removeprefix(prefix): kv.lease for kv in found}
+
+
+async def ttls(etcd):
+    return {
+        key: lease and (await etcd.leases.time_to_live(lease)).granted_ttl
+        for key, lease in (await leases(etcd)).items()
+    }
+
+
+async def own_keys(etcd):
+    return [kv.key for kv in await etcd.get_prefix(OWN) if b"/once/" not in kv.key]
+
+
+async def share_a_lease(etcd, count, ttl=TTL):
+    lease = await etcd.leases.grant(ttl)
+    await etcd.put_many({f"s/shared/{number}": "v" for number in range(count)}, lease=lease)
+
+
+def warnings(logged):
+    return [each for each in logged if each["event"] == "mirror_keys_stranded"]
+
+
+async def test_only_stop_mirror_starts_the_expiry_with_the_full_ttl(etcd):
+    await etcd.put("s/copied", "v", ttl=TTL)
+    await etcd.put("s/plain", "v")
+    await asyncio.sleep(TTL / 2)
+    async with mirror(etcd, etcd) as running:
+        await running.sync()
+        await etcd.put("s/watched", "v", ttl=2 * TTL)
+        await running.sync()
+    await asyncio.sleep(3 * TTL)
+    assert await leases(etcd) == {"copied": 0, "plain": 0, "watched": 0}
+
+    stopped = await etcd.stop_mirror("d/")
+    assert (stopped.leased, stopped.stranded) == (2, 0)
+    assert not await own_keys(etcd)
+    await asyncio.sleep(TTL - 1)
+    assert await ttls(etcd) == {"copied": TTL, "plain": 0, "watched": 2 * TTL}
+    await asyncio.sleep(TTL + 2)
+    assert await leases(etcd) == {"plain": 0}
+    assert await etcd.stop_mirror("d/") is None
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+async def test_a_resumed_mirror_follows_changes_of_leases(etcd, is_compacted):
+    await etcd.put("s/leased", "v")
+    for key in ("s/deleted", "s/kept", "s/longer", "s/permanent"):
+        await etcd.put(key, "v", ttl=TTL)
+    await copy(etcd, etcd)
+    await etcd.delete("s/deleted")
+    await etcd.put("s/leased", "v", ttl=TTL)
+    await etcd.put("s/longer", "v", ttl=2 * TTL)
+    revision = (await etcd.put("s/permanent", "v")).revision
+    if is_compacted:
+        await etcd.compact(revision)
+    await copy(etcd, etcd)
+    assert (await etcd.stop_mirror("d/")).leased == 3
+    assert await ttls(etcd) == {"kept": TTL, "leased": TTL, "longer": 2 * TTL, "permanent": 0}
+
+
+async def test_a_lease_id_that_is_granted_again_has_its_new_ttl(etcd):
+    async with mirror(etcd, etcd) as running:
+        for ttl in (TTL, 2 * TTL):
+            await etcd.put("s/a", "v", lease=await etcd.leases.grant(ttl, id=7))
+            await running.sync()
+            if ttl == TTL:
+                await etcd.leases.revoke(7)
+    await etcd.stop_mirror("d/")
+    assert await ttls(etcd) == {"a": 2 * TTL}
+
+
+async def test_keys_that_the_new_site_has_changed_are_left_alone(etcd):
+    await share_a_lease(etcd, 3)
+    await copy(etcd, etcd)
+    await etcd.put("d/shared/0", "v")
+    await etcd.delete("d/shared/1")
+    await etcd.stop_mirror("d/")
+    assert await ttls(etcd) == {"shared/0": 0, "shared/2": TTL}
+    assert not await own_keys(etcd)
+
+
+@simulated("--max-txn-ops=16", size=1)
+async def test_concurrent_calls_keep_the_leases_shared_and_separate(etcd, connect):
+    await share_a_lease(etcd, 20)
+    for number in range(20):
+        await etcd.put(f"s/own/{number}", "v", ttl=TTL)
+    await copy(etcd, etcd)
+    assert any(await asyncio.gather(etcd.stop_mirror("d/"), connect().stop_mirror("d/")))
+    assert len(set((await leases(etcd, "d/shared/")).values())) == 1
+    assert len(set((await leases(etcd)).values()) - {0}) == 21
+    assert not await own_keys(etcd)
+
+
+async def test_a_second_call_finishes_an_interrupted_one(etcd, connect):
+    await share_a_lease(etcd, 70)
+    running = await copy(etcd, etcd)
+    grants = []
+
+    def fail_second_batch(request):
+        if request.TTL == TTL:
+            grants.append(request)
+            if len(grants) == 2:
+                raise RuntimeError("interrupted")
+
+    with pytest.raises(RuntimeError):
+        await connect(interceptors=[Hook(rpcs.LEASE_LEASE_GRANT, fail_second_batch)]).stop_mirror(
+            "d/"
+        )
+    assert len(set((await leases(etcd)).values())) == 2, "some keys have no lease yet"
+    await asyncio.sleep(TTL - 2)
+    assert (await etcd.stop_mirror("d/")).revision >= running.revision - 1
+    await asyncio.sleep(TTL - 1)
+    (lease,) = set((await leases(etcd)).values())
+    assert lease
+    await asyncio.sleep(2)
+    assert not await leases(etcd)
+
+
+async def test_another_prefix_does_not_affect_a_running_mirror(etcd):
+    await etcd.put("s/x/a", "v", ttl=TTL)
+    async with mirror(etcd, etcd) as running:
+        await running.sync()
+        for prefix in ("", "d", "d/x/"):
+            assert await etcd.stop_mirror(prefix) is None
+    assert await leases(etcd) == {"x/a": 0}
+
+
+@pytest.mark.parametrize("dest_prefix", ["d/", ""])
+async def test_without_permission_the_mirror_stops_and_reports_what_stays(
+    cluster, connect, logged, dest_prefix
+):
+    await enable_auth(cluster)
+    root = connect(**ROOT)
+    site = connect(**ROOT, namespace="site/")
+    for prefix in (f"site/{OWN}mirrors/", f"{OWN}once/"):
+        await root.auth.grant_permission("alice", prefix, prefix=True)
+    await share_a_lease(root, 2)
+    async with mirror(root, site, dest_prefix=dest_prefix) as running:
+        await running.sync()
+        stopped = await connect(**ALICE, namespace="site/").stop_mirror(dest_prefix)
+        await root.put("s/late", "v")
+        with pytest.raises(MirrorConflict, match="stopped"):
+            await running.wait(TTL)
+    (warning,) = warnings(logged)
+    assert stopped.stranded == warning["keys"] == 2
+    assert "stop_mirror() again" in warning["reason"]
+
+    await asyncio.sleep(2 * TTL)
+    assert await site.count(f"{dest_prefix}shared/", prefix=True) == 2
+    await site.stop_mirror(dest_prefix)
+    await asyncio.sleep(TTL + 1)
+    assert not await site.count("", prefix=True)
+
+
+async def copy_without_leases(etcd):
+    """Leave a copy as a mirror of release 1.1 does."""
+    await copy(etcd, etcd)
+    key = f"{OWN}mirrors/d/"
+    checkpoint = (await etcd.get(key)).json()
+    del checkpoint["leased"]
+    await etcd.delete_prefix(f"{OWN}mirrors/")
+    await etcd.put(key, json.dumps(checkpoint))
+
+
+async def test_a_resumed_mirror_records_the_leases_of_an_older_copy(etcd, logged):
+    await etcd.put("s/old", "v", ttl=TTL)
+    await etcd.put("s/changed", "0", ttl=TTL)
+    await copy_without_leases(etcd)
+    async with etcd.watch("d/changed") as watch:
+        for value in "12":
+            await etcd.put("s/changed", value, ignore_lease=True)
+        await copy(etcd, etcd)
+        assert [(await watch.next_event(1)).text for _ in "12"] == ["1", "2"]
+    assert (await etcd.stop_mirror("d/")).leased == 2
+    assert await ttls(etcd) == {"changed": TTL, "old": TTL}
+    assert not warnings(logged)
+
+
+async def test_stopping_an_older_copy_reports_that_its_leases_are_unknown(etcd, logged):
+    await etcd.put("s/old", "v", ttl=TTL)
+    await copy_without_leases(etcd)
+    assert (await etcd.stop_mirror("d/")).leased is None
+    assert [each["keys"] for each in warnings(logged)] == [None]
+
+
+async def test_keys_expire_after_a_failback_too(etcd):
+    await etcd.put("s/a", "v", ttl=TTL)
+    await copy(etcd, etcd)
+    await etcd.stop_mirror("d/")
+    await copy(etcd, etcd, prefix="d/", dest_prefix="s/", overwrite=True)
+    await asyncio.sleep(2 * TTL)
+    assert await leases(etcd, "s/") == {"a": 0}
+    await etcd.stop_mirror("s/")
+    await asyncio.sleep(TTL + 1)
+    assert not await leases(etcd, "s/")
+
+
+async def test_only_leased_keys_cost_more(etcd, connect):
+    lookups, txns = [], []
+    source = connect(interceptors=[Hook(rpcs.LEASE_LEASE_TIME_TO_LIVE, lookups.append)])
+    destination = connect(interceptors=[Hook(rpcs.KV_TXN, txns.append)])
+    lease = await etcd.leases.grant(TTL)
+    async with mirror(source, destination, max_txn_ops=2) as running:
+        await running.sync()
+        del lookups[:], txns[:]
+        await etcd.put("s/plain", "v")
+        await etcd.delete("s/plain")
+        await etcd.txn().then(put("s/a", lease=lease), put("s/b", lease=lease)).commit()
+        await running.sync()
+    assert len(lookups) == 1
+    assert [len(txn.success) for txn in txns if len(txn.success) > 1] == [2, 2, 3, 3]
+
+
+async def test_the_lease_id_of_kine_is_the_ttl():
+    assert await read_ttls(None, 0, [Write(b"a", b"", 60), Write(b"b", b"")]) == {60: 60}
