@@ -408,6 +408,19 @@ def settings_fallback(app: str, env: str, reason: str) -> None:
         _log("warning", "settings_fallback", app=app, env=env, reason=reason)
 
 
+def invalid_value(prefix: str, key: str, revision: int, error: str) -> None:
+    """Warn that a watch cache cannot decode a value. Without logging, Python writes this to stderr.
+
+    ``error`` is only the name of the exception's class, because its message may quote the value.
+    """
+    if (kept_back := _admit(("invalid_value", prefix))) is not None:
+        fields: dict[str, Any] = {"key": key, "revision": revision, "error": error}
+        if kept_back:
+            fields["kept_back"] = kept_back
+        environment.current().record("invalid_value", fields)
+        reentrancy.defer_log(lambda: _log("warning", "invalid_value", **fields))
+
+
 def mirror_keys_stranded(prefix: str, keys: int | None, reason: str) -> None:
     """Warn of copied keys that will not expire. Without logging, Python writes this to stderr."""
     fields = {"prefix": prefix, "keys": keys, "reason": reason}

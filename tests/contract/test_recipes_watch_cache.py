@@ -30,6 +30,29 @@ def test_decodes_values(etcd):
         assert (cache["m/a"], list(cache.invalid)) == (1, ["m/a"])
 
 
+def test_an_invalid_value_is_logged_and_fails_the_guard(etcd, logged):
+    etcd.put("m/a", "1")
+    valid = etcd.get("m/a")
+    etcd.put("m/never", "secret")
+    with etcd.mirror("m/", int) as cache:
+        for _ in range(2):
+            revision = etcd.put("m/a", "secret").revision
+        cache.sync()
+        assert cache.entry("m/a") == (1, valid) == (cache["m/a"], cache.kv("m/a"))
+        assert not etcd.compare_and_swap("m/a", cache.kv("m/a"), "2").succeeded
+        assert cache.kv("m/never") is None
+        with pytest.raises(KeyError):
+            cache.entry("m/never")
+
+        etcd.put("m/a", "3")
+        cache.sync()
+        assert cache.entry(b"m/a") == (3, etcd.get("m/a"))
+    warnings = [each for each in logged if each["event"] == "invalid_value"]
+    assert [each["key"] for each in warnings] == ["m/never", "m/a", "m/a"]
+    assert (warnings[-1]["revision"], warnings[-1]["error"]) == (revision, "ValueError")
+    assert "secret" not in str(logged)
+
+
 def test_wait_for(etcd):
     with etcd.mirror("m/") as cache:
         with pytest.raises(WaitTimedOut):

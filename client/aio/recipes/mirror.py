@@ -4,11 +4,12 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, overload
 
-from ...keys import KeyLike, to_bytes
+from ...keys import KeyLike, text_of, to_bytes
 from ...recipes.mirroring.contents import MirroredKeys
 from ...recipes.mirroring.decoding import As, decoder
 from ...recipes.mirroring.key_dict import KeyDict, TextKey
 from ...results import KeyValue
+from ...runtime.async_waiting import shielded
 from ..recipe_core import AsyncRecipeCore
 from .live_view import AsyncLiveView
 
@@ -48,10 +49,33 @@ class AsyncMirror[V](AsyncLiveView[V]):
             key: The key, including the prefix.
 
         Returns:
-            The key with its revisions and lease, or None if it does not exist.
+            The version of the key that the cached value was decoded from, with its revisions and
+            lease. None if the cache has no value for the key.
         """
-        found: KeyValue | None = self._contents.kvs.get(key)
-        return found
+        return self._contents.kv_of_value(key)
+
+    @shielded
+    def entry(self, key: str | bytes) -> tuple[V, KeyValue]:
+        """Look up a key's value and metadata at once, so that no change can arrive in between.
+
+        Use it to guard a write that depends on the value.
+
+        Args:
+            key: The key, including the prefix.
+
+        Returns:
+            The value, and the version of the key that it was decoded from.
+
+        Raises:
+            KeyError: The cache has no value for the key.
+            InvalidArgument: The cache has not been opened.
+        """
+        self._opened()
+        with self._condition:
+            kv = self._contents.kv_of_value(key)
+            if kv is None:
+                raise KeyError(key)
+            return self._contents.values[text_of(kv.key)], kv
 
 
 def new_mirror[V](core: AsyncRecipeCore, prefix: KeyLike, values: As[V]) -> AsyncMirror[V]:

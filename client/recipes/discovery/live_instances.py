@@ -47,6 +47,7 @@ class LiveInstances:
         self.revision = 0
         self.invalid: dict[str, Exception] = {}
         """The parse error for each key that does not match the layout."""
+        self.unlogged: list[tuple[KeyValue, Exception]] = []
         self.revisions: dict[str, int] = {}
         self._ids: dict[str, str] = {}
         """The instance ID that each key registers."""
@@ -121,6 +122,7 @@ class LiveInstances:
             found = self._layout.read(self.service, key, kv.value)
         except Exception as error:  # Other applications may write arbitrary values.
             self.invalid[key] = error
+            self.unlogged.append((kv, error))
             return [self._remove(key, now)]
         self.invalid.pop(key, None)
         if found is None or found[1]:  # Not an instance, or marked as leaving.

@@ -17,6 +17,8 @@ class Contents[V](Protocol):
     values: dict[str, V]
     revision: int
     """The revision of the contents, or 0 before the first read."""
+    unlogged: list[tuple[KeyValue, Exception]]
+    """The values that could not be decoded, with their errors. The cache logs and removes them."""
 
     @property
     def count(self) -> int:
@@ -50,7 +52,7 @@ class MirroredKeys[V]:
     """Contents that map each key in the store to its decoded value.
 
     A decoding error affects only its own key, which is listed in ``invalid`` and keeps its last
-    valid value, if any.
+    valid value, if any, together with that value's revision.
     """
 
     wake_at = math.inf
@@ -60,8 +62,17 @@ class MirroredKeys[V]:
         self.values: dict[str, V] = KeyDict()
         self.revision = 0
         self.kvs: KeyDict[KeyValue] = KeyDict()
+        """The keys as they are in the store, including the invalid ones."""
         self.invalid: KeyDict[Exception] = KeyDict()
         """The error for each key whose current value could not be decoded."""
+        self._last_valid: KeyDict[KeyValue | None] = KeyDict()
+        """For each invalid key, the version that ``values`` has, or None."""
+        self.unlogged: list[tuple[KeyValue, Exception]] = []
+
+    def kv_of_value(self, key: str | bytes) -> KeyValue | None:
+        """Return the version of a key that its value was decoded from, or None without a value."""
+        found: KeyValue | None = self._last_valid.get(key, self.kvs.get(key))
+        return found
 
     @property
     def count(self) -> int:
@@ -98,20 +109,25 @@ class MirroredKeys[V]:
         return known is None or (known.mod_revision, known.value) != (kv.mod_revision, kv.value)
 
     def _put(self, name: str, kv: KeyValue) -> Change[V] | None:
-        self.kvs[name] = kv
+        # Readers take no lock, so a revision must never become visible before its value
         try:
             value = self._decode(kv.value)
         except Exception as error:
-            self.invalid[name] = error
+            self._last_valid.setdefault(name, self.kvs.get(name))
+            self.kvs[name], self.invalid[name] = kv, error
+            self.unlogged.append((kv, error))
             return None
-        self.invalid.pop(name, None)
         kind: ChangeKind = "changed" if name in self.values else "created"
         previous = self.values.get(name)
         self.values[name] = value
+        self.kvs[name] = kv
+        self._last_valid.pop(name, None)
+        self.invalid.pop(name, None)
         return Change(kind, name, value, previous)
 
     def _delete(self, name: str) -> Change[V] | None:
         self.kvs.pop(name, None)
+        self._last_valid.pop(name, None)
         self.invalid.pop(name, None)
         if name not in self.values:
             return None

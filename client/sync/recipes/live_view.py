@@ -494,7 +494,11 @@ class LiveView[V](Mapping[TextKey, V]):
                 self._snapshot = None
                 for reader in self._readers:
                     reader._pending.add(changes)
+            invalid, self._contents.unlogged = self._contents.unlogged, []
             self._condition.notify_all()
+        for kv, error in invalid:  # outside the lock, because a log handler may read the cache
+            prefix, key = text_of(self._prefix), text_of(kv.key)
+            events.invalid_value(prefix, key, kv.mod_revision, type(error).__name__)
 
     def _start_callbacks(self) -> None:
         """Start the callback worker, if there are callbacks and the cache is open."""

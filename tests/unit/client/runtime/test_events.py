@@ -87,8 +87,10 @@ EVENTS = [
 ALWAYS_SHOWN = {
     "alarm_blocks",
     "background_error",
+    "invalid_value",
     "leader_work_doubtful",
     "leader_work_failed",
+    "mirror_keys_stranded",
     "settings_doubtful",
     "settings_env_unknown",
     "settings_fallback",
@@ -99,7 +101,7 @@ ALWAYS_SHOWN = {
 
 def emit(name):
     examples = {"str": "a", "int": 1, "float": 1.0, "Sequence[str]": ["a"], "Exception": OSError()}
-    examples["BaseException"] = OSError()
+    examples |= {"BaseException": OSError(), "int | None": None}
     if name == "alarm_blocks":
         examples["Exception"] = NoSpace("full", code=Code.RESOURCE_EXHAUSTED)
     function = getattr(events, name)
