@@ -21,6 +21,25 @@ def load_json(data: str | bytes) -> Any:
         raise ValueError("it is nested too deeply") from None
 
 
+def describe_malformed(error: Exception) -> str:
+    """Say why a stored value could not be parsed, without quoting it.
+
+    The key may belong to another application and hold a secret. Python's own errors, such as that
+    of ``int()``, quote their input.
+    """
+    match error:
+        case TooDeep():
+            return str(error)
+        case json.JSONDecodeError():
+            return f"the value is not JSON: {error}"
+        case UnicodeError():
+            return "the value is not UTF-8"
+        case KeyError():
+            return f"the field {error} is missing"
+        case _:
+            return "the value or one of its fields has the wrong type or format"
+
+
 def dump_json(value: object, max_depth: int = MAX_STORED_DEPTH) -> bytes:
     """Encode a value as compact JSON that any reader can parse. Raises TypeError or ValueError."""
     try:

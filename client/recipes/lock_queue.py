@@ -89,6 +89,11 @@ class LockQueue:
         """Return the key of a lease's claim."""
         return self.prefix + (SHARED if self.is_shared else b"") + b"%x" % lease_id
 
+    def is_claim(self, kv: KeyValue) -> bool:
+        """Return whether a key under the prefix is a claim. Other keys there block claims too."""
+        name = kv.key.removeprefix(self.prefix).removeprefix(SHARED)
+        return bool(kv.lease) and name == b"%x" % kv.lease
+
     @property
     def rivals(self) -> tuple[bytes, bytes]:
         """The key range in which older claims block this queue's claims."""

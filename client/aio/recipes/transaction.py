@@ -364,11 +364,11 @@ class AsyncSharedCounter:
         return int(new)
 
     def _number(self, value: bytes) -> int:
-        try:
+        with suppress(ValueError):  # it quotes the value, which may be another application's secret
             return int(value)
-        except ValueError:
-            text = f"counter {self.key!r} must hold an integer; got {value!r:.100}"
-            raise InvalidArgument(text) from None
+        raise InvalidArgument(
+            f"counter {self.key!r} must hold an integer; got another value of {len(value)} bytes"
+        )
 
 
 def new_counter(core: AsyncRecipeCore, name: KeyLike, ttl: Ttl | None) -> AsyncSharedCounter:

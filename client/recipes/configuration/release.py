@@ -20,6 +20,7 @@ from ....base import environment
 from ....base.text.nesting import TooDeep, check_depth, parse_json
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument, SettingsError
+from ...stored_json import describe_malformed
 from ...timestamps import as_text
 from .limits import MAX_READABLE_DEPTH, MAX_RELEASE_BYTES, check_limits, check_stored
 from .values import DEFAULT_ENV, all_values, below, same_names
@@ -135,18 +136,22 @@ class Release:
             check_depth(fields, MAX_READABLE_DEPTH)
             if not isinstance(values, dict):
                 raise TypeError("values must be a JSON object")
-            if not any_depth:
-                check_stored(values)
             author, time, comment = (
                 str(fields.get(name, "")) for name in ("author", "time", "comment")
             )
             ended = tuple(Canary.from_fields(each) for each in fields.get("ended_trials", ()))
-            return cls(number, values, author, time, comment, ended)
         except TooDeep, RecursionError:
-            problem = TooDeep(MAX_READABLE_DEPTH)
-            raise SettingsError(f"release {number} cannot be read: {problem}") from None
+            problem = str(TooDeep(MAX_READABLE_DEPTH))
         except _MALFORMED as error:
-            raise SettingsError(f"release {number} cannot be read: {error!r}") from None
+            problem = describe_malformed(error)
+        else:
+            try:
+                if not any_depth:
+                    check_stored(values)
+                return cls(number, values, author, time, comment, ended)
+            except ValueError as error:
+                problem = str(error)
+        raise SettingsError(f"release {number} cannot be read: {problem}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -200,8 +205,8 @@ class Pointer:
             trials = tuple(Canary.from_fields(each) for each in fields.get("trials", ()))
             return cls(int(fields["release"]), int(fields["latest"]), trials)
         except _MALFORMED as error:
-            text = f"the release pointer cannot be read: {error!r}"
-            raise SettingsError(text) from None
+            problem = describe_malformed(error)
+        raise SettingsError(f"the release pointer cannot be read: {problem}")
 
 
 def check_trial(release: int, labels: Mapping[str, str] | None, percent: float) -> Canary:
@@ -242,7 +247,8 @@ class SettingsUser:
             releases = {name: int(number) for name, number in dict(fields["releases"]).items()}
             return cls(str(fields["instance"]), releases, fields["source"], str(fields["trouble"]))
         except _MALFORMED as error:
-            raise SettingsError(f"a report cannot be read: {error!r}: {data!r:.100}") from None
+            problem = describe_malformed(error)
+        raise SettingsError(f"a report cannot be read: {problem}")
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from typing import Any, Final, Literal, TypeAlias
 from ....base.text.nesting import check_depth
 from ...keys import text_of
 from ...results import KeyValue
-from ...stored_json import MAX_STORED_DEPTH, load_json
+from ...stored_json import MAX_STORED_DEPTH, describe_malformed, load_json
 from .formats import Format
 from .instance import Instance
 
@@ -99,7 +99,7 @@ class Catalog:
         try:
             found = read_registration(self._form, kv, self._service)
         except Exception as error:  # Other applications may write arbitrary values.
-            self.unreadable[key] = f"{type(error).__name__}: {error!s:.300}"
+            self.unreadable[key] = describe_malformed(error)
             return None
         self.unreadable.pop(key, None)
         if found is None:

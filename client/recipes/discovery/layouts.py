@@ -301,7 +301,7 @@ def _object(value: bytes) -> dict[str, Any]:
     found = load_json(value)
     check_depth(found, MAX_STORED_DEPTH)
     if not isinstance(found, dict):
-        raise ValueError(f"value must be a JSON object; got {found!r:.100}")
+        raise ValueError(f"value must be a JSON object; got {type(found).__name__}")
     return found
 
 

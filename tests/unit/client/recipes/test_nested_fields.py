@@ -18,13 +18,13 @@ def test_the_author_of_a_release():
 
 
 def test_the_canaries_of_a_pointer():
-    with pytest.raises(SettingsError, match="TooDeep"):
+    with pytest.raises(SettingsError, match="nesting exceeds"):
         Pointer.from_json(b'{"release": 1, "latest": 1, "trials": %b}' % NESTED)
 
 
 def test_the_instance_of_a_report():
     report = b'{"instance": %b, "releases": {}, "source": "etcd", "trouble": ""}' % NESTED
-    with pytest.raises(SettingsError, match="TooDeep"):
+    with pytest.raises(SettingsError, match="nesting exceeds"):
         SettingsUser.from_json(report)
 
 

@@ -77,7 +77,7 @@ def test_malformed_value_does_not_hide_other_instances():
     catalog = Catalog(form, None)
     catalog.load([KeyValue(b"services/web/x", b"junk", 1, 1, 1, 0), *stored(form, "web", one())])
     assert catalog.services() == {"web": 1}
-    assert "JSONDecodeError" in catalog.unreadable["services/web/x"]
+    assert "not JSON" in catalog.unreadable["services/web/x"]
 
 
 def test_go_zero_has_no_root():
