@@ -12,7 +12,7 @@ If the wait ends early (timeout, Ctrl-C, task cancellation or loss), the claim l
 before the error is raised. A claim that owns its lease revokes it, which also undoes the effect of
 any lost or delayed request. A claim on the caller's lease deletes its key instead. If either step
 fails, it is retried in the background until the client is closed. sweeper.py deletes a key that
-reappears afterward.
+reappears afterward. hold.py keeps a closing client from releasing a claim that is still in use.
 
 runtime/interrupts.py explains how ``shielded``, ``postponable`` and ``undone_by`` handle signals.
 """
@@ -42,7 +42,7 @@ from ..operations.lease import to_ttl
 from ..operations.txn import commit
 from ..recipes.lock_queue import LockQueue, Position, Recheck
 from ..results import KeyValue
-from ..runtime.async_waiting import cleanup, postponable, shielded, sleep, undone_by
+from ..runtime.async_waiting import cleanup, postponable, running, shielded, sleep, undone_by
 from ..runtime.clock import monotonic
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
@@ -51,6 +51,7 @@ from ..streams.renewal import LossReason
 from ..streams.watch import WatchFilter
 from ..telemetry import losses
 from .claim_key import ClaimKey
+from .hold import AsyncHold
 from .key_deletion import KeyDeletion
 from .lease import AsyncLease, AsyncLeaseLoss, check_lease, keeper_of
 from .loss import AsyncLossSignal
@@ -63,6 +64,8 @@ DEFAULT_TTL_SECONDS: Final = 60
 FIRST_BACKOFF_SECONDS: Final = 0.05
 MAX_SHOWN_BYTES: Final = 100
 """The maximum number of bytes of the holder's value in an error message."""
+UNPROVEN_LOSSES: Final = (LossReason.UNANSWERED, LossReason.DENIED, LossReason.CLOSED)
+"""The reasons that leave it open whether the claim's key still exists."""
 
 
 class AsyncClaim:
@@ -89,7 +92,8 @@ class AsyncClaim:
         self._has_own_lease = lease is None
         """Whether the lease is granted for this claim and revoked with it."""
         self._lease = lease or dedicated_lease(core, to_ttl(ttl or 0))
-        self._key = ClaimKey(core, queue, self._lease, is_shared=lease is not None)
+        self._hold = AsyncHold(core)
+        self._key = ClaimKey(core, queue, self._lease, self._hold, is_shared=lease is not None)
         self._on_queued = on_queued
         """Called when the key exists and the claim starts to wait for its turn."""
         self._begun = False
@@ -109,7 +113,6 @@ class AsyncClaim:
 
     # Acquiring
 
-    @undone_by(lambda claim, _: claim.__aexit__(None, None, None))
     async def open(self) -> Self:
         """Join the queue and wait until the claim is held. Entering ``async with`` calls this.
 
@@ -126,11 +129,16 @@ class AsyncClaim:
                 lease for the same name.
             CallError: A request failed, for example because no member was reachable.
         """
+        return await self._open(running(), in_block=False)
+
+    @undone_by(lambda claim, _: claim._leave(raises=False))
+    async def _open(self, runner: object, *, in_block: bool) -> Self:
         if self._begun:
             raise InvalidArgument(
                 f"{type(self).__name__} can only be opened once; create a new one"
             )
         self._begun = True
+        self._hold.assign(runner, in_block=in_block)
         undo = partial(self._leave, raises=False)
         await self._core.wait_in_queue(self._acquire, self._wait_seconds, undo)
         return self
@@ -141,6 +149,7 @@ class AsyncClaim:
                 await self._lease.open()
             await self._key.reserve()
             await self._join()
+            self._hold.begin(self, self._lease, is_shared=not self._has_own_lease)
         except GeneratorExit:  # the event loop was closed, so nothing can be awaited
             self._leave_later()
             raise
@@ -148,7 +157,7 @@ class AsyncClaim:
             await self._leave(raises=False)
             raise
         self._holds = True
-        self.lost.add_callback(self._report_loss)
+        self.lost.follow(self._report_loss)
 
     def _report_loss(self, reason: LossReason) -> None:
         key = self._core.full_key(self._key.name)
@@ -280,7 +289,7 @@ class AsyncClaim:
         """Raise ClaimLost if the claim is lost, or ClientClosed if closing the client caused it."""
         lost = self._lost
         assert lost is not None
-        if (reason := lost.reason) is None:
+        if (reason := lost.peek()) is None:
             return
         if reason is LossReason.CLOSED and isinstance(lost.cause, ClientClosed):
             raise lost.cause.with_traceback(None)
@@ -300,8 +309,8 @@ class AsyncClaim:
     def _on_loss(self) -> None:
         """End the wait. If the key is gone, free its name for another claim on the same lease."""
         self._stop_checks()
-        reason = None if self._lost is None else self._lost.reason
-        may_exist = reason in (LossReason.UNANSWERED, LossReason.DENIED) and not self._lease.lost
+        reason = None if self._lost is None else self._lost.peek()
+        may_exist = reason in UNPROVEN_LOSSES and not self._lease.lost.peek()
         if reason not in (None, LossReason.RESIGNED) and not may_exist:
             self._key.free()
         if (watches := self._watches) is not None:
@@ -310,7 +319,7 @@ class AsyncClaim:
     # Releasing
 
     async def __aenter__(self) -> Self:
-        return await self.open()
+        return await self._open(running(), in_block=True)
 
     async def __aexit__(
         self,
@@ -321,13 +330,14 @@ class AsyncClaim:
         await self._leave(raises=kind is None and not self._has_own_lease)
 
     @cleanup
-    async def _leave(self, *, raises: bool) -> None:
+    async def _leave(self, *, raises: bool, verifies: bool = False) -> None:
         """Leave the queue, and propagate a failure only if ``raises`` is true.
 
         After a failure, the key remains until a background retry deletes it or its lease ends.
         """
         try:
-            await self._release(None if raises else self._core.backlog.timeout_seconds)
+            timeout = None if raises else self._core.backlog.timeout_seconds
+            await self._release(timeout, verifies=verifies)
         except EtcdError:
             if raises:
                 raise
@@ -336,27 +346,58 @@ class AsyncClaim:
                 self._leave_later()
 
     @shielded
-    async def _release(self, timeout: Duration | None) -> None:
-        """Leave the queue, whether or not the claim is held."""
+    async def _release(self, timeout: Duration | None, *, verifies: bool = False) -> None:
+        """Leave the queue, whether or not the claim is held.
+
+        With ``verifies``, also find out whether the key still existed.
+        """
         if self._key.is_gone:
             return
         self._stop()
         try:
-            if self._has_own_lease:
-                await keeper_of(self._lease).end(timeout)
-            else:
-                await self._key.delete(timeout)
+            try:
+                await self._remove(timeout, verifies=verifies)
+            except ClientClosed:
+                if not self._hold.is_kept:
+                    raise
+            finally:
+                await self._hold.end()
         except EtcdError:
             raise
         except BaseException:  # canceled or interrupted, so the caller will not try again
             self._leave_later()
             raise
+
+    async def _remove(self, timeout: Duration | None, *, verifies: bool) -> None:
+        if self._has_own_lease:
+            if verifies:
+                await self._key.verify(timeout)
+            await keeper_of(self._lease).end(timeout)
+        else:
+            await self._key.delete(timeout)
         self._key.mark_gone()
+
+    def tell_to_stop(self, closing: ClientClosed | None) -> None:
+        """Implement :class:`.HeldClaim`.
+
+        :meta private:
+        """
+        assert self._lost is not None
+        self._lost.end(LossReason.CLOSED, closing)
+
+    async def release_through(self, core: AsyncRecipeCore, seconds: float) -> None:
+        """Implement :class:`.HeldClaim`.
+
+        :meta private:
+        """
+        self._stop()
+        await self._key.delete_through(core, seconds)
 
     @postponable
     def _leave_later(self) -> None:
         """Stop renewing and watching now, and release the key or lease in the background."""
         self._stop()
+        self._hold.drop()
         if self._has_own_lease:
             self._key.free()
             keeper_of(self._lease).end_later()
@@ -394,6 +435,11 @@ def lease_of(claim: AsyncClaim) -> AsyncLease:
     return claim._lease
 
 
+def hold_of(claim: AsyncClaim) -> AsyncHold:
+    """Return the application's use of a claim."""
+    return claim._hold
+
+
 class AsyncClaimLoss(AsyncLossSignal):
     """The loss signal of a lock or leadership. It works like an asyncio.Event with a reason."""
 
@@ -405,12 +451,14 @@ class AsyncClaimLoss(AsyncLossSignal):
         self._own_reason: LossReason | None = None
         self.cause: BaseException | None = None
         """The exception that caused the loss, if any."""
-        lease_loss.add_callback(self.end)
+        lease_loss.follow(self.end)
 
-    @property
-    def reason(self) -> LossReason | None:
-        """The reason for the loss, or None if the claim is still held."""
-        if self._own_reason is None and (reason := self._lease_loss.reason):
+    def peek(self) -> LossReason | None:
+        """Return the reason for the loss, or None if the claim is still held.
+
+        :meta private:
+        """
+        if self._own_reason is None and (reason := self._lease_loss.peek()):
             self.end(reason)
         return self._own_reason
 
@@ -429,9 +477,9 @@ class AsyncClaimLoss(AsyncLossSignal):
         :meta private:
         """
         if self._own_reason is None:
-            self._own_reason = self._lease_loss.reason or reason
+            self._own_reason = self._lease_loss.peek() or reason
             self.cause = cause or self._lease_loss.cause
-            self._lease_loss.remove_callback(self.end)
+            self._lease_loss.unfollow(self.end)
         self._on_end()
         self.notify()
 

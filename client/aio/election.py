@@ -385,13 +385,13 @@ async def campaign_with_retries(
     on_queued: Callable[[], None] | None = None,
     on_retry: Callable[[EtcdError], None] = lambda _: None,
 ) -> AsyncLeadership:
-    """Campaign until this client leads, retrying indefinitely during an outage or an alarm."""
+    """Enter a leadership's block, retrying indefinitely during an outage or an alarm."""
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         core.shared.check_not_closing()
         leadership = AsyncLeadership(core, LockQueue.of(name), value, ttl, None, None, on_queued)
         try:
-            return await leadership.open()
+            return await leadership.__aenter__()
         except EtcdError as error:
             is_lost = isinstance(error, ClaimLost | LeaseNotFound)
             if not (is_lost or waits_out(error, f"election {full_name(core, name)}")):

@@ -6,17 +6,17 @@ from types import TracebackType
 from typing import Self
 
 from ..arguments import Duration, Ttl, flag, seconds
-from ..errors import ClientClosed, InvalidArgument, WaitTimedOut
+from ..errors import ClaimLost, ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
 from ..operations.compare import Compare
 from ..operations.kv import range_
 from ..recipes.lock_queue import LockQueue, holder_value
 from ..results import KeyValue
 from ..runtime.async_waiting import Condition, postponable, running, shielded, undone_by
-from ..runtime.clock import monotonic
+from ..runtime.clock import clock_that_counts_sleep, monotonic
 from ..streams.renewal import LossReason
-from .claim import AsyncClaim, AsyncClaimLoss, acquire_timeout_error
-from .lease import AsyncLease
+from .claim import UNPROVEN_LOSSES, AsyncClaim, AsyncClaimLoss, acquire_timeout_error
+from .lease import AsyncLease, keeper_of
 from .recipe_core import AsyncRecipeCore
 
 
@@ -26,11 +26,42 @@ class AsyncLockClaim(AsyncClaim):
     _waited_seconds = 0.0
     _others: Condition | None = None
 
-    async def take(self, wait_seconds: float, waited_seconds: float, others: Condition) -> None:
+    async def take(
+        self,
+        owner: object,
+        wait_seconds: float,
+        waited_seconds: float,
+        others: Condition,
+        *,
+        in_block: bool,
+    ) -> None:
         """Open the claim with the remaining wait time. ``others`` is notified if it is lost."""
         self._wait_seconds, self._waited_seconds = wait_seconds, waited_seconds
         self._others = others
-        await self.open()
+        await self._open(owner, in_block=in_block)
+
+    async def abandon(self) -> None:
+        """Leave the queue, in the background if necessary, and raise no EtcdError."""
+        await self._leave(raises=False)
+
+    async def finish(self) -> None:
+        """Leave the queue after a successful block. Raise ClaimLost if it was unprotected."""
+        reason = None if self._core.is_forked else self.lost.peek()
+        may_be_intact = reason is None or reason in UNPROVEN_LOSSES
+        await self._leave(raises=reason is None and not self._has_own_lease, verifies=may_be_intact)
+        if reason is LossReason.RESIGNED or self._core.is_forked:
+            return
+        if may_be_intact and self._key.was_intact:
+            return
+        if reason in (None, LossReason.CLOSED):  # the holder has not been told of any loss
+            if self._key.was_intact is False:
+                reason = LossReason.DELETED
+            elif reason and clock_that_counts_sleep() >= keeper_of(self._lease).renewal.deadline:
+                reason = LossReason.UNANSWERED
+            else:
+                return
+            self._report_loss(reason)
+        raise ClaimLost(self._key.name, reason.value) from self.lost.cause
 
     def check_acquired(self) -> None:
         """Raise InvalidArgument if the claim was never acquired."""
@@ -84,7 +115,8 @@ class AsyncLock:
     Entering the block acquires the lock and leaving releases it, as do :meth:`acquire` and
     :meth:`release`. Once the lock is acquired, :attr:`lost` reports whether it has been lost. The
     lock can be lost between checking ``lost`` and writing, so guard writes with
-    ``when(lock.condition)`` in a transaction.
+    ``when(lock.condition)`` in a transaction. If the lock was lost, leaving the block raises
+    ClaimLost, unless another exception is propagating or etcd turns out to still have the claim.
 
     One thread or task holds this object at a time. It can be acquired again after a release, and a
     lost lock must also be released first. Each acquisition is a separate claim with its own
@@ -177,20 +209,21 @@ class AsyncLock:
             raise InvalidArgument(f"{self!r} is not reentrant; {fix} first")
         return owner
 
-    @undone_by(lambda lock, _: lock.__aexit__(None, None, None))
+    @undone_by(lambda lock, _: lock._end_block(has_succeeded=False))
     async def _take(self, owner: object, wait_seconds: float, *, in_block: bool = False) -> Self:
         self._core.begin()  # before taking a mutex, whose holder does not exist in a forked child
         acquire = partial(self._acquire, owner, wait_seconds, in_block=in_block)
-        await self._core.wait_in_queue(
-            acquire, wait_seconds, partial(self.__aexit__, None, None, None)
-        )
+        undo = partial(self._end_block, has_succeeded=False)
+        await self._core.wait_in_queue(acquire, wait_seconds, undo)
         return self
 
     async def _acquire(self, owner: object, wait_seconds: float, *, in_block: bool) -> None:
         started = monotonic()
         claim = await self._become_owner(owner, wait_seconds)
         try:
-            await claim.take(wait_seconds, monotonic() - started, self._freed)
+            await claim.take(
+                owner, wait_seconds, monotonic() - started, self._freed, in_block=in_block
+            )
         except BaseException:
             self._free(claim)
             raise
@@ -294,9 +327,12 @@ class AsyncLock:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
+        await self._end_block(has_succeeded=kind is None)
+
+    async def _end_block(self, *, has_succeeded: bool) -> None:
         claim = self._claim
         try:
-            await claim.__aexit__(kind, error, traceback)
+            await (claim.finish() if has_succeeded else claim.abandon())
         finally:
             self._is_in_block = False
             self._free(claim)

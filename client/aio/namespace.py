@@ -334,7 +334,7 @@ class AsyncNamespace(AsyncKV):
         name: KeyLike,
         work: Callable[[AsyncLeadership], Awaitable[object]],
         *,
-        every: Every = "day",
+        every: Every | None = None,
         period: str | None = None,
         ttl: Ttl = 60,
     ) -> bool:
@@ -344,12 +344,14 @@ class AsyncNamespace(AsyncKV):
         takes over, so make the work idempotent. During an outage or an alarm, all machines wait.
 
         If leadership is lost, the asyncio client cancels the work. Threads cannot be canceled, so
-        blocking work must call ``leadership.lost.check()``, which raises to mark it as unfinished.
+        blocking work must check ``leadership.lost``. Work that was canceled or has seen ``lost``
+        set counts as unfinished, even if it returns. So does any work when the client closes.
 
         Args:
             name: The task's name.
             work: Called with the :class:`AsyncLeadership`.
             every: ``minute``, ``hour``, ``day``, ``week`` or ``month``, by each machine's clock.
+                None means a day, or with ``period``, that its record never expires.
             period: The period's name, such as ``2026-12-22``, if a scheduler knows it. None uses
                 the time of the call, so a run that is delayed past midnight counts as the next day.
             ttl: Seconds until another machine takes over from one that has died.

@@ -27,7 +27,7 @@ class Held(Protocol):
 
 
 class CloseCall:
-    """A call of the client's ``close`` that has to wait for leaders' functions (term.py)."""
+    """A call of the client's ``close`` that has to wait for the holders of claims (hold.py)."""
 
     def __init__(self, seconds: float) -> None:
         self.caller = running()
@@ -41,16 +41,25 @@ class CloseCall:
             await sleep(0)  # its caller goes first, which may be about to exit the process
 
 
-class Term(Protocol):
-    """A leader's term."""
+class Hold(Protocol):
+    """The application's use of a claim. See hold.py."""
+
+    is_kept: bool
+
+    @property
+    def is_in_use(self) -> bool: ...
+
+    def stop(self, closing: ClientClosed | None) -> None: ...
 
     async def wait(self, seconds: float) -> None: ...
 
+    def keep(self) -> None: ...
 
-async def wait_for_terms(terms: list[Term], deadline: float, clock: Callable[[], float]) -> None:
-    """Wait until the terms have ended or the deadline passes."""
-    for term in terms:
-        await term.wait(max(deadline - clock(), 0.0))
+
+async def wait_for_holders(holds: list[Hold], deadline: float, clock: Callable[[], float]) -> None:
+    """Wait until the holders have left or the deadline passes."""
+    for hold in holds:
+        await hold.wait(max(deadline - clock(), 0.0))
 
 
 class ReleaseAll:

@@ -3,31 +3,24 @@
 ``lead``, ``once`` and leader tasks run the application's function in a term::
 
     elected --> function runs --> function has ended --> resigned
-                     |
-                     +-- the client closes --> stop(), wait() --> timeout: renewal ends
 
-A function outlives ``close`` if it is slow, or if its own thread or task makes that call. The lease
-is then left to expire, but the term still resigns when the function ends, on a new connection.
+A term is the block of its leadership, so a closing client waits for it (hold.py).
 """
 
 import math
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from functools import partial
 from types import TracebackType
 from typing import Self
 
 from ...base.ordered_set import OrderedSet
-from ..errors import ClientClosed, EtcdError
+from ..errors import ClientClosed
 from ..runtime.async_background import Background, Work
-from ..runtime.async_waiting import Event, cleanup, run_until, running, shielded
-from ..streams.release import RELEASE_SECONDS
+from ..runtime.async_waiting import cleanup, run_until, running, shielded
 from ..streams.renewal import LossReason
-from .claim import lease_of
-from .lease import AsyncLeaseKeeper, keeper_of
+from .claim import hold_of
 from .lock import AsyncLeadership
 from .recipe_core import AsyncRecipeCore
-from .recipe_core.leases import revoke_after_close
 from .release import CloseCall
 
 
@@ -39,29 +32,23 @@ class AsyncTerm:
 
     def __init__(self, core: AsyncRecipeCore) -> None:
         self._core = core
-        self._runners: list[object] = []
-        """The threads or tasks that the term depends on, which therefore must not wait for it."""
         self._has_begun = self.is_working = False
-        self._ended = Event()
         self._background: Background | None = None
-        self._has_kept_lease = False
 
     @shielded
     async def begin(self, campaign: Callable[[], Awaitable[AsyncLeadership]]) -> None:
         """Campaign until this client is elected."""
         self.leadership, self._has_begun = await campaign(), True
-        self._core.shared.terms.add(self)
-        if closing := self._core.shared.closing:  # close() has already listed the terms
-            self.stop(closing)
 
     def start(self, work: Work) -> None:
         """Run the rest of the term on its own thread or task, which nothing interrupts."""
+        self._runners.clear()  # the one that campaigned may now wait for the term
         self._background = Background(work, OrderedSet())
 
     async def run[T](self, work: Callable[[], Awaitable[T]]) -> T | None:
         """Run the function. Return None if the loss of leadership prevents or cancels it."""
         try:
-            self.is_working = True  # first, so that close() sees this or has set ``lost``
+            self.is_working = True
             if self.leadership.lost:
                 return None
             return await run_until(self._wait_for_stop, partial(self._run_here, work))
@@ -78,37 +65,35 @@ class AsyncTerm:
             await call.wait()  # a cancellation would leave the client half closed
 
     @property
+    def _runners(self) -> list[object]:
+        return hold_of(self.leadership).runners
+
+    @property
     def _close_call(self) -> CloseCall | None:
         call: CloseCall | None = self._core.shared.close_call
         return call
 
     # Stopping
 
-    def stop(self, closing: ClientClosed | None = None) -> None:
+    def stop(self) -> None:
         """Tell the function to stop. The lease is renewed until it has."""
-        self.leadership.lost.end(LossReason.CLOSED if closing else LossReason.RESIGNED, closing)
+        self.leadership.lost.end(LossReason.RESIGNED)
 
     async def wait(self, seconds: float = math.inf) -> None:
         """Wait until the term has ended, unless it depends on the caller."""
-        if not self.is_caller and await self._ended.wait(seconds) and self._background:
+        hold = hold_of(self.leadership)
+        await hold.wait(seconds)
+        if not hold.is_in_use and self._background:
             await self._background.stop()
 
     @property
     def is_caller(self) -> bool:
         """Whether the current thread or task runs this term."""
-        return running() in self._runners
-
-    def keep_lease(self) -> AsyncLeaseKeeper | None:
-        """Return the lease that a closing client must not revoke, if the function is running."""
-        if not self.is_working:
-            return None
-        self._has_kept_lease = True
-        return keeper_of(lease_of(self.leadership))
+        return hold_of(self.leadership).is_caller
 
     # Resigning
 
     async def __aenter__(self) -> Self:
-        self._runners.append(running())
         return self
 
     async def __aexit__(
@@ -119,8 +104,8 @@ class AsyncTerm:
     ) -> None:
         await self.end()
         # The ClientClosed that follows may end the process, which would cut the closing short.
-        # Another leader's function may be waiting for this caller, though.
-        is_awaited = any(term.is_working for term in list(self._core.shared.terms))
+        # Another holder may be waiting for this caller, though.
+        is_awaited = bool(self._core.shared.holds)
         if (call := self._close_call) and kind in (None, ClientClosed) and not is_awaited:
             await call.wait()
 
@@ -128,17 +113,5 @@ class AsyncTerm:
     @cleanup
     async def end(self) -> None:
         """Resign, and wake whatever waits for the term."""
-        try:
-            if self._has_begun:
-                await self.leadership.__aexit__(None, None, None)
-                if self._has_kept_lease and (call := self._close_call) and call.seconds:
-                    await self._resign_after_close(min(call.seconds, RELEASE_SECONDS))
-        finally:
-            self._core.shared.terms.discard(self)
-            self._ended.set()
-
-    async def _resign_after_close(self, seconds: float) -> None:
-        lease = lease_of(self.leadership)
-        if keeper_of(lease).needs_revoking:
-            with suppress(EtcdError):  # the lease expires instead
-                await revoke_after_close(self._core, lease.id, seconds)
+        if self._has_begun:
+            await self.leadership.__aexit__(None, None, None)

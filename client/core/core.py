@@ -220,24 +220,24 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
             raise
         report()
 
-    def stop_terms(self, error: ClientClosed) -> list[Any]:
-        """Tell the leaders' functions to stop, and return the terms to wait for.
+    def stop_holders(self, error: ClientClosed) -> list[Any]:
+        """Tell the holders of claims to stop, and return the holds to wait for.
 
-        Watches end too, because a function may be blocked on one. Leases are still renewed.
+        Watches end too, because a holder may be blocked on one. Leases are still renewed.
         """
         self.shared.closing = error
-        terms = [] if self.closed else list(self.shared.terms)
-        for term in terms:
-            term.stop(error)
-        for pump in _alive(self._watches) if terms else ():
+        holds = [] if self.closed else [hold for hold in list(self.shared.holds) if hold.is_in_use]
+        for hold in holds:
+            hold.stop(error)
+        for pump in _alive(self._watches) if holds else ():
             pump.close(error)
-        return terms
+        return holds
 
     def close(self, error: ClientClosed) -> tuple[list[Any], list[Any]]:
         """End all streams with ``error``, and return the claims and the leases to release.
 
-        Their users have been notified of the loss by then. The lease of a leader whose function
-        is still running is left out.
+        Their users have been notified of the loss by then. A lease is left out if the holder of a
+        claim on it is still at work.
         """
         self.shared.closing = error
         claims, leases = list(self.shared.claims.values()), list(self.shared.leases)
@@ -245,8 +245,9 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
             checks.close()
         for pump in self._pumps():
             pump.close(error)
-        in_use = {term.keep_lease() for term in list(self.shared.terms)}
-        return claims, [lease for lease in leases if lease not in in_use]
+        for hold in list(self.shared.holds):
+            hold.keep()
+        return claims, [lease for lease in leases if not lease.is_kept]
 
     def unanswered_error(
         self,

@@ -9,7 +9,7 @@ lazy from .claim_checks import ClaimChecks
 
 
 class SharedState:
-    """The leases, claims and terms that a client holds, and the progress of its closing."""
+    """The leases and claims that a client holds, and the progress of its closing."""
 
     def __init__(self) -> None:
         self.client: Callable[[], object] = lambda: None
@@ -20,13 +20,13 @@ class SharedState:
         """The locks and candidacies that may have a key, by its full key."""
         self.leases: OrderedSet[Any] = OrderedSet()
         """The keepers of the leases that this client has granted and not revoked."""
-        self.terms: OrderedSet[Any] = OrderedSet()
-        """The terms of this client's leaders, which closing must stop and wait for."""
+        self.holds: OrderedSet[Any] = OrderedSet()
+        """The application's uses of claims, which closing must stop and wait for."""
         self.claim_checks: ClaimChecks | None = None
         self.singletons: dict[type, Any] = {}
         """The objects of which the recipes need one per client, by class."""
         self.close_call: Any = None
-        """The first ``close`` that found any terms."""
+        """The first ``close`` that found a holder at work."""
         self.closing: ClientClosed | None = None
         """The error that ends the streams. The channel stays open longer, for the releases."""
 

@@ -262,20 +262,23 @@ class JobKeys:
             txn = txn.then(delete(job.key), put(self.jobs + self.id_of_delayed(job), job.value))
         return txn
 
-    # Settling a job. Except for a refund, these write nothing if the worker has lost its claim.
+    # Settling a job. Except for a discount, these write nothing if the worker has lost its claim.
 
     def refund(self, taken: Taken) -> Txn:
         """Make a job available to other workers, and do not count this attempt.
 
         This also works after the claim's lease has ended, until another worker claims the job.
         """
+        return self.release(taken).then(self.discount(taken)).otherwise(self.discount(taken))
+
+    def discount(self, taken: Taken) -> Txn:
+        """Do not count this attempt, however it ends. A repetition changes nothing."""
         withdrawn = self.withdrawn_of(self.id_of(taken.job))
         is_untouched = (
             mod_revision(taken.job.key) == taken.job.mod_revision,
             mod_revision(withdrawn) == (taken.withdrawn.mod_revision if taken.withdrawn else 0),
         )
-        late = Txn().when(*is_untouched).then(put(withdrawn))
-        return self.release(taken).then(put(withdrawn)).otherwise(late)
+        return Txn().when(*is_untouched).then(put(withdrawn))
 
     def release(self, taken: Taken) -> Txn:
         """Make a job available to other workers."""

@@ -50,20 +50,21 @@ class Task:
     """The name of the election that picks the machine to run the task."""
     done: bytes
     """The marker key that exists once the task is done."""
-    kept_seconds: int
-    """TTL of the marker key."""
+    kept_seconds: int | None
+    """TTL of the marker key, or None if the period's length is unknown, so that it must stay."""
 
 
-def task_for(name: KeyLike, every: str, period: str | None, now: datetime) -> Task:
+def task_for(name: KeyLike, every: str | None, period: str | None, now: datetime) -> Task:
     """Return the task for a period, or for the current period if ``period`` is None.
 
     ``now`` must be in the local time zone. Raises InvalidArgument.
     """
     prefix = prefix_of(name, ".once")
-    if (kind := KINDS.get(every)) is None:
+    if (kind := KINDS.get("day" if every is None else every)) is None:
         raise InvalidArgument(f"every must be one of {', '.join(map(repr, KINDS))}; got {every!r}")
+    kept_seconds = None if period is not None and every is None else kind.kept_seconds
     if period is None:
         period = (now if kind.is_local else now.astimezone(UTC)).strftime(kind.name_format)
     elif not is_text(period) or not period:
         raise InvalidArgument(f"period must be a name such as '2026-12-22'; got {period!r}")
-    return Task(prefix + b"turn", b"%sdone/%s" % (prefix, period.encode()), kind.kept_seconds)
+    return Task(prefix + b"turn", b"%sdone/%s" % (prefix, period.encode()), kept_seconds)

@@ -25,6 +25,11 @@ def running() -> object:
     return asyncio.current_task(get_running_loop()) or object()
 
 
+def may_be_working(runner: object) -> bool:
+    """Return whether a result of :func:`running` is another task that has not ended."""
+    return isinstance(runner, asyncio.Task) and not runner.done() and runner is not running()
+
+
 def can_wait() -> bool:
     """Return whether the caller may wait for other tasks, which it always may."""
     return True

@@ -1,10 +1,16 @@
 """Graceful shutdown of the blocking client on a signal. See async_signals.py for asyncio."""
 
+import atexit
 import signal
 from collections.abc import Callable
+from contextvars import ContextVar
 from types import FrameType
+from typing import Final
 
 from ...base import environment
+
+is_closing: Final = ContextVar("is_closing", default=False)
+"""Whether the current code runs for the signal handler, and not for the code that it interrupts."""
 
 
 def close_on_signal(close: Callable[[], None], number: int) -> None:
@@ -21,8 +27,11 @@ def close_on_signal(close: Callable[[], None], number: int) -> None:
     previous = signal.getsignal(number)
 
     def received(_: int, frame: FrameType | None) -> None:
+        # The main thread may never release a lock that it has opened, but then it has ended
+        atexit.register(close)
         try:
-            close()
+            with is_closing.set(True):
+                close()
         finally:
             if callable(previous):
                 previous(number, frame)

@@ -20,7 +20,7 @@ from typing import Any
 from ...base import environment
 from .. import arguments
 from ..errors import InvalidArgument
-from . import callbacks, reentrancy
+from . import callbacks, reentrancy, signals
 from .clock import monotonic
 from .flow import GRACE_SECONDS
 from .interrupts import SIGNAL_POLL_SECONDS, max_wait_seconds, wait
@@ -50,6 +50,16 @@ def await_latch(latch: Latch, seconds: float) -> bool:
 def running() -> object:
     """Return the current thread."""
     return threading.current_thread()
+
+
+def may_be_working(runner: object) -> bool:
+    """Return whether a result of :func:`running` is another thread that has not ended.
+
+    For the handler of ``close_on_signal``, the thread that it has interrupted is another thread.
+    """
+    if runner is running():
+        return signals.is_closing.get()
+    return runner in threading.enumerate()
 
 
 def can_wait() -> bool:

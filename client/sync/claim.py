@@ -13,7 +13,7 @@ If the wait ends early (timeout, Ctrl-C, task cancellation or loss), the claim l
 before the error is raised. A claim that owns its lease revokes it, which also undoes the effect of
 any lost or delayed request. A claim on the caller's lease deletes its key instead. If either step
 fails, it is retried in the background until the client is closed. sweeper.py deletes a key that
-reappears afterward.
+reappears afterward. hold.py keeps a closing client from releasing a claim that is still in use.
 
 runtime/interrupts.py explains how ``shielded``, ``postponable`` and ``undone_by`` handle signals.
 """
@@ -44,7 +44,7 @@ from ..operations.txn import commit
 from ..recipes.lock_queue import LockQueue, Position, Recheck
 from ..results import KeyValue
 from ..runtime.clock import monotonic
-from ..runtime.waiting import cleanup, postponable, shielded, sleep, undone_by
+from ..runtime.waiting import cleanup, postponable, running, shielded, sleep, undone_by
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
 from ..streams import watch_machine as _watch_machine  # noqa: F401
@@ -52,6 +52,7 @@ from ..streams.renewal import LossReason
 from ..streams.watch import WatchFilter
 from ..telemetry import losses
 from .claim_key import ClaimKey
+from .hold import Hold
 from .key_deletion import KeyDeletion
 from .lease import Lease, LeaseLoss, check_lease, keeper_of
 from .loss import LossSignal
@@ -64,6 +65,8 @@ DEFAULT_TTL_SECONDS: Final = 60
 FIRST_BACKOFF_SECONDS: Final = 0.05
 MAX_SHOWN_BYTES: Final = 100
 """The maximum number of bytes of the holder's value in an error message."""
+UNPROVEN_LOSSES: Final = (LossReason.UNANSWERED, LossReason.DENIED, LossReason.CLOSED)
+"""The reasons that leave it open whether the claim's key still exists."""
 
 
 class Claim:
@@ -90,7 +93,8 @@ class Claim:
         self._has_own_lease = lease is None
         """Whether the lease is granted for this claim and revoked with it."""
         self._lease = lease or dedicated_lease(core, to_ttl(ttl or 0))
-        self._key = ClaimKey(core, queue, self._lease, is_shared=lease is not None)
+        self._hold = Hold(core)
+        self._key = ClaimKey(core, queue, self._lease, self._hold, is_shared=lease is not None)
         self._on_queued = on_queued
         """Called when the key exists and the claim starts to wait for its turn."""
         self._begun = False
@@ -110,7 +114,6 @@ class Claim:
 
     # Acquiring
 
-    @undone_by(lambda claim, _: claim.__exit__(None, None, None))
     def open(self) -> Self:
         """Join the queue and wait until the claim is held. Entering ``with`` calls this.
 
@@ -127,11 +130,16 @@ class Claim:
                 lease for the same name.
             CallError: A request failed, for example because no member was reachable.
         """
+        return self._open(running(), in_block=False)
+
+    @undone_by(lambda claim, _: claim._leave(raises=False))
+    def _open(self, runner: object, *, in_block: bool) -> Self:
         if self._begun:
             raise InvalidArgument(
                 f"{type(self).__name__} can only be opened once; create a new one"
             )
         self._begun = True
+        self._hold.assign(runner, in_block=in_block)
         undo = partial(self._leave, raises=False)
         self._core.wait_in_queue(self._acquire, self._wait_seconds, undo)
         return self
@@ -142,6 +150,7 @@ class Claim:
                 self._lease.open()
             self._key.reserve()
             self._join()
+            self._hold.begin(self, self._lease, is_shared=not self._has_own_lease)
         except GeneratorExit:  # the event loop was closed, so nothing can be awaited
             self._leave_later()
             raise
@@ -149,7 +158,7 @@ class Claim:
             self._leave(raises=False)
             raise
         self._holds = True
-        self.lost.add_callback(self._report_loss)
+        self.lost.follow(self._report_loss)
 
     def _report_loss(self, reason: LossReason) -> None:
         key = self._core.full_key(self._key.name)
@@ -281,7 +290,7 @@ class Claim:
         """Raise ClaimLost if the claim is lost, or ClientClosed if closing the client caused it."""
         lost = self._lost
         assert lost is not None
-        if (reason := lost.reason) is None:
+        if (reason := lost.peek()) is None:
             return
         if reason is LossReason.CLOSED and isinstance(lost.cause, ClientClosed):
             raise lost.cause.with_traceback(None)
@@ -301,8 +310,8 @@ class Claim:
     def _on_loss(self) -> None:
         """End the wait. If the key is gone, free its name for another claim on the same lease."""
         self._stop_checks()
-        reason = None if self._lost is None else self._lost.reason
-        may_exist = reason in (LossReason.UNANSWERED, LossReason.DENIED) and not self._lease.lost
+        reason = None if self._lost is None else self._lost.peek()
+        may_exist = reason in UNPROVEN_LOSSES and not self._lease.lost.peek()
         if reason not in (None, LossReason.RESIGNED) and not may_exist:
             self._key.free()
         if (watches := self._watches) is not None:
@@ -311,7 +320,7 @@ class Claim:
     # Releasing
 
     def __enter__(self) -> Self:
-        return self.open()
+        return self._open(running(), in_block=True)
 
     def __exit__(
         self,
@@ -322,13 +331,14 @@ class Claim:
         self._leave(raises=kind is None and not self._has_own_lease)
 
     @cleanup
-    def _leave(self, *, raises: bool) -> None:
+    def _leave(self, *, raises: bool, verifies: bool = False) -> None:
         """Leave the queue, and propagate a failure only if ``raises`` is true.
 
         After a failure, the key remains until a background retry deletes it or its lease ends.
         """
         try:
-            self._release(None if raises else self._core.backlog.timeout_seconds)
+            timeout = None if raises else self._core.backlog.timeout_seconds
+            self._release(timeout, verifies=verifies)
         except EtcdError:
             if raises:
                 raise
@@ -337,27 +347,58 @@ class Claim:
                 self._leave_later()
 
     @shielded
-    def _release(self, timeout: Duration | None) -> None:
-        """Leave the queue, whether or not the claim is held."""
+    def _release(self, timeout: Duration | None, *, verifies: bool = False) -> None:
+        """Leave the queue, whether or not the claim is held.
+
+        With ``verifies``, also find out whether the key still existed.
+        """
         if self._key.is_gone:
             return
         self._stop()
         try:
-            if self._has_own_lease:
-                keeper_of(self._lease).end(timeout)
-            else:
-                self._key.delete(timeout)
+            try:
+                self._remove(timeout, verifies=verifies)
+            except ClientClosed:
+                if not self._hold.is_kept:
+                    raise
+            finally:
+                self._hold.end()
         except EtcdError:
             raise
         except BaseException:  # canceled or interrupted, so the caller will not try again
             self._leave_later()
             raise
+
+    def _remove(self, timeout: Duration | None, *, verifies: bool) -> None:
+        if self._has_own_lease:
+            if verifies:
+                self._key.verify(timeout)
+            keeper_of(self._lease).end(timeout)
+        else:
+            self._key.delete(timeout)
         self._key.mark_gone()
+
+    def tell_to_stop(self, closing: ClientClosed | None) -> None:
+        """Implement :class:`.HeldClaim`.
+
+        :meta private:
+        """
+        assert self._lost is not None
+        self._lost.end(LossReason.CLOSED, closing)
+
+    def release_through(self, core: RecipeCore, seconds: float) -> None:
+        """Implement :class:`.HeldClaim`.
+
+        :meta private:
+        """
+        self._stop()
+        self._key.delete_through(core, seconds)
 
     @postponable
     def _leave_later(self) -> None:
         """Stop renewing and watching now, and release the key or lease in the background."""
         self._stop()
+        self._hold.drop()
         if self._has_own_lease:
             self._key.free()
             keeper_of(self._lease).end_later()
@@ -395,6 +436,11 @@ def lease_of(claim: Claim) -> Lease:
     return claim._lease
 
 
+def hold_of(claim: Claim) -> Hold:
+    """Return the application's use of a claim."""
+    return claim._hold
+
+
 class ClaimLoss(LossSignal):
     """The loss signal of a lock or leadership. It works like a threading.Event with a reason."""
 
@@ -406,12 +452,14 @@ class ClaimLoss(LossSignal):
         self._own_reason: LossReason | None = None
         self.cause: BaseException | None = None
         """The exception that caused the loss, if any."""
-        lease_loss.add_callback(self.end)
+        lease_loss.follow(self.end)
 
-    @property
-    def reason(self) -> LossReason | None:
-        """The reason for the loss, or None if the claim is still held."""
-        if self._own_reason is None and (reason := self._lease_loss.reason):
+    def peek(self) -> LossReason | None:
+        """Return the reason for the loss, or None if the claim is still held.
+
+        :meta private:
+        """
+        if self._own_reason is None and (reason := self._lease_loss.peek()):
             self.end(reason)
         return self._own_reason
 
@@ -430,9 +478,9 @@ class ClaimLoss(LossSignal):
         :meta private:
         """
         if self._own_reason is None:
-            self._own_reason = self._lease_loss.reason or reason
+            self._own_reason = self._lease_loss.peek() or reason
             self.cause = cause or self._lease_loss.cause
-            self._lease_loss.remove_callback(self.end)
+            self._lease_loss.unfollow(self.end)
         self._on_end()
         self.notify()
 

@@ -7,10 +7,12 @@ from functools import partial
 from ..arguments import Duration
 from ..error_handler.classification import AttemptError
 from ..errors import InvalidArgument, NotSent, Refused
+from ..operations.kv import range_
 from ..operations.txn import commit_until_known
 from ..recipes.lock_queue import Joined, LockQueue, change, changed, leave
 from ..results import KeyValue, TxnResult
 from ..runtime.waiting import run_to_completion
+from .hold import Hold
 from .lease import Lease
 from .recipe_core import RecipeCore
 from .reserved_key import ReservedKey
@@ -25,7 +27,13 @@ class ClaimKey(ReservedKey):
     """
 
     def __init__(
-        self, core: RecipeCore, queue: LockQueue, lease: Lease, *, is_shared: bool
+        self,
+        core: RecipeCore,
+        queue: LockQueue,
+        lease: Lease,
+        hold: Hold,
+        *,
+        is_shared: bool,
     ) -> None:
         """``is_shared`` is true if the lease outlives the claim."""
         super().__init__(core, lease, queue.key_of)
@@ -33,6 +41,7 @@ class ClaimKey(ReservedKey):
         self._sweeper = Sweeper.of(core) if is_shared else None
         self._unconfirmed: bytes | None = None
         """The value in a request to create the key that may still be applied."""
+        self._hold = hold
 
     def reserve(self) -> None:
         """Reserve the key name. Raise InvalidArgument if an earlier claim still uses it."""
@@ -100,6 +109,25 @@ class ClaimKey(ReservedKey):
                 self.current = known
                 return True
         return False
+
+    # Releasing
+
+    def verify(self, timeout: Duration | None) -> None:
+        """Set :attr:`was_intact` before a revocation, which does not say what it has deleted."""
+        assert self.current is not None
+        found = self._core.run_internal(range_, self.name, keys_only=True, timeout=timeout)
+        self.was_intact = [kv.create_revision for kv in found] == [self.current.create_revision]
+
+    def end_on_close(self, seconds: float) -> None:
+        """Delete the key as the client closes, unless its holder is still at work."""
+        if not self._hold.is_kept:
+            super().end_on_close(seconds)
+
+    def delete_through(self, core: RecipeCore, seconds: float) -> None:
+        """Delete the key with another core, after the client has closed."""
+        if self.current is not None and not self.is_gone:
+            self._delete_known(core, self.current, seconds)
+            self.mark_gone()
 
     # Cooperation with the sweeper
 

@@ -31,7 +31,7 @@ from ..streams.release import RELEASE_SECONDS, closing_seconds
 from .drivers.core import SyncCore
 from .drivers.runtime import SyncRuntime
 from .namespace import Namespace, load_unary_recipes
-from .release import CloseCall, ReleaseAll, Term, wait_for_terms
+from .release import CloseCall, Hold, ReleaseAll, wait_for_holders
 lazy from ..recipes.mirroring.progress import MirrorProgress
 lazy from ..redirection import redirect
 lazy from .auth import Auth
@@ -319,7 +319,7 @@ class Client(Namespace):
 
         Each revision becomes one revision of the destination, in order. The mirror stores its
         progress in the destination, so any process can resume it exactly. Copied keys have no
-        lease, and are deleted when the source deletes them.
+        lease until :meth:`stop_mirror`, and are deleted when the source deletes them.
 
         Args:
             destination: A client of the destination cluster.
@@ -359,14 +359,20 @@ class Client(Namespace):
     ) -> MirrorProgress | None:
         """Permanently stop the mirror into this cluster, wherever it runs.
 
-        Call it before this cluster takes over. The mirror can then never write here again.
+        Call it before this cluster takes over. The mirror can then never write here again. Keys
+        that had a lease in the source, such as locks, start to expire with their full TTL. If the
+        call fails, call it again.
 
         Args:
             dest_prefix: The mirror's ``dest_prefix``.
-            timeout: Seconds for the whole call. None uses the client's ``timeout``.
+            timeout: Seconds for each request. None uses the client's ``timeout``.
 
         Returns:
-            How far the mirror got, or None if there is no such mirror.
+            How far the mirror got, or None if there is no such mirror. Its ``stranded`` counts the
+            leased keys that will not expire, because the user may not write them.
+
+        Raises:
+            MirrorConflict: A new mirror into the prefix started during the call.
         """
         return stop_mirror(self, dest_prefix, timeout)
 
@@ -375,23 +381,27 @@ class Client(Namespace):
     def close(self, *, timeout: Duration | None = None) -> None:
         """Release what the client holds, and close its streams and connections.
 
-        Leases from :meth:`lease` are revoked, locks are released and candidacies withdrawn,
-        whichever thread or task holds them. Calls in flight and later calls raise ClientClosed,
-        also on views and namespaces. It is safe to call again, even after an interruption.
+        Leases from :meth:`lease` are revoked, locks are released and candidacies withdrawn. Calls
+        in flight and later calls raise ClientClosed, also on views and namespaces. It is safe to
+        call again, even after an interruption.
 
-        A function that runs under ``lead``, ``once`` or an election's ``run`` is told to stop
-        first. Its leadership is released only after it has ended, or else left to expire.
+        A lock, leadership or job is in use while its block or function runs, and while another
+        thread or task that acquired it is alive. Closing sets its ``lost`` signal, and releases it
+        only after the holder has left. Otherwise its lease is left to expire.
 
         Args:
-            timeout: Seconds to spend on waiting for such functions and for etcd. None means 2, and
-                0 leaves everything to expire.
+            timeout: Seconds to spend on waiting for such holders and for etcd. None means 2, and 0
+                leaves everything to expire.
         """
         allowed_seconds = closing_seconds(timeout)
         shared, call = self._core.shared, CloseCall(allowed_seconds)
-        terms = list(shared.terms)
+        for hold in list(shared.holds):
+            if not hold.is_in_use:  # a holder that closes the client is done with its claims
+                hold.end()
+        holds = list(shared.holds)
         if shared.close_call is None:
-            shared.close_call = call if terms else None
-        elif timeout is None and not any(term.is_caller for term in terms):
+            shared.close_call = call if holds else None
+        elif timeout is None and not any(hold.is_caller for hold in holds):
             shared.close_call.wait()  # the end of a `with` block must not cut its wait short
         try:
             self._close_within(allowed_seconds)
@@ -402,16 +412,16 @@ class Client(Namespace):
         deadline = self._caller.now() + allowed_seconds
         try:
             self._core.stop_background(allowed_seconds / 2)  # the other half is for the locks
-            terms = self._core.stop_terms(ClientClosed("the client is closed"))
-            # The functions may hold further locks, so those are released as late as possible
+            holds = self._core.stop_holders(ClientClosed("the client is closed"))
+            # The holders may rely on further leases and locks, so those are released late
             release_at = deadline - min(allowed_seconds / 2, RELEASE_SECONDS)
-            wait_for_terms(terms, release_at, self._caller.now)
+            wait_for_holders(holds, release_at, self._caller.now)
         except BaseException:  # a cancellation must not leave the leases renewed
             self._release_and_end([], deadline)
             raise
-        self._release_and_end(terms, deadline)
+        self._release_and_end(holds, deadline)
 
-    def _release_and_end(self, terms: list[Term], deadline: float) -> None:
+    def _release_and_end(self, holds: list[Hold], deadline: float) -> None:
         claims, leases = self._core.close(ClientClosed("the client is closed"))
         now, share = self._caller.now, self._core.share
         try:
@@ -421,7 +431,7 @@ class Client(Namespace):
                 if group and not self._core.closed:
                     releasing = ReleaseAll(group, part * max(deadline - now(), 0.0), now)
                     share(releasing.work, releasing.workers, releasing.seconds_left)
-            wait_for_terms(terms, deadline, now)
+            wait_for_holders(holds, deadline, now)
         finally:
             self._end()
 
@@ -434,13 +444,14 @@ class Client(Namespace):
     ) -> None:
         """Close the client when the process gets a signal, then let the process exit as usual.
 
-        Service registrations are removed first. Locks and leases follow after ``drain``. Call it
-        from the main thread.
+        Service registrations are removed first. Locks and leases follow after ``drain``, as in
+        :meth:`close`. The code that the signal interrupts counts as a holder that is still at work.
+        Call it from the main thread.
 
         Args:
             number: The signal.
             drain: Seconds to wait after removing registrations, so that callers notice.
-            timeout: The timeout of :meth:`close`. Raise it if a leader's function is slow to stop.
+            timeout: The timeout of :meth:`close`. Raise it if a lock's holder is slow to stop.
         """
         drain_seconds = seconds("drain", drain, or_zero=True) or 0.0
         closing_seconds(timeout)

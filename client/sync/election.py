@@ -386,13 +386,13 @@ def campaign_with_retries(
     on_queued: Callable[[], None] | None = None,
     on_retry: Callable[[EtcdError], None] = lambda _: None,
 ) -> Leadership:
-    """Campaign until this client leads, retrying indefinitely during an outage or an alarm."""
+    """Enter a leadership's block, retrying indefinitely during an outage or an alarm."""
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         core.shared.check_not_closing()
         leadership = Leadership(core, LockQueue.of(name), value, ttl, None, None, on_queued)
         try:
-            return leadership.open()
+            return leadership.__enter__()
         except EtcdError as error:
             is_lost = isinstance(error, ClaimLost | LeaseNotFound)
             if not (is_lost or waits_out(error, f"election {full_name(core, name)}")):

@@ -22,6 +22,7 @@ from types import TracebackType
 from typing import Self
 from weakref import WeakValueDictionary
 
+from ...base.ordered_set import OrderedSet
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..arguments import Duration, Ttl
 from ..channel.history import Change
@@ -42,6 +43,7 @@ from ..telemetry.observer import Observer
 from .drivers import pump as _pump  # noqa: F401
 from .drivers.core import SyncCore
 from .loss import LossSignal
+from .release import Hold, wait_for_holders
 
 
 class Lease:
@@ -49,7 +51,8 @@ class Lease:
 
     Create it with :meth:`Client.lease` and use it in ``with``. Entering the block grants
     the lease. Leaving the block revokes the lease, which deletes its keys. To attach a key, pass
-    the lease to ``put`` as ``lease=``.
+    the lease to ``put`` as ``lease=``. If a lock or job on the lease is still in use, leaving the
+    block waits for its holder as :meth:`Client.close` does.
 
     Code that depends on the lease should check :attr:`lost`. That signal is set when the server
     reports that the lease is gone. If renewals get no response, it is set before the lease can
@@ -155,8 +158,11 @@ class Lease:
             self.close()
             return
         try:
+            if self._keeper.holds:
+                self._keeper.stop_holders()
             with suppress(EtcdError):
-                self.revoke(timeout=self._core.backlog.timeout_seconds)
+                if not self._keeper.is_kept:
+                    self.revoke(timeout=self._core.backlog.timeout_seconds)
         finally:
             if self._keeper in self._core.shared.leases:
                 self._keeper.end_later()  # if the client is closed, the lease expires instead
@@ -194,6 +200,10 @@ class LeaseKeeper:
         self._history_callbacks: list[Callable[[Change], None]] = []
         self._followers: WeakValueDictionary[int, LossSignal] = WeakValueDictionary()
         """The signals to wake along with ``lost``. Its references can be listed without a lock."""
+        self.holds: OrderedSet[Hold] = OrderedSet()
+        """The uses of the claims that the application has put on this lease."""
+        self.is_kept = False
+        """Whether the revocation is left to the holder of a claim, who is still at work."""
 
     def open(self) -> None:
         """Implement :meth:`Lease.open`, which shields this from signals."""
@@ -217,7 +227,7 @@ class LeaseKeeper:
         if self._revoke_on_exit:
             self._core.shared.leases.add(self)
         self.lost = LeaseLoss(renewal, self.check_deadline)
-        self.lost.add_callback(partial(_report_loss, self._caller.observer, renewal, grant.ttl))
+        self.lost.follow(partial(_report_loss, self._caller.observer, renewal, grant.ttl))
         self._caller.observer.lease_kept(renewal)
         pump.subscribe(renewal, self._on_end)
         pump.update(partial(machine.add, renewal))
@@ -243,7 +253,7 @@ class LeaseKeeper:
     def add_follower(self, signal: LossSignal) -> None:
         """Wake another signal when the lease ends, without keeping that signal alive."""
         self._followers[id(signal)] = signal
-        if self.lost:
+        if self.lost.peek():
             signal.notify()
 
     def follow_history(self, callback: Callable[[Change], None]) -> None:
@@ -277,6 +287,20 @@ class LeaseKeeper:
     def needs_revoking(self) -> bool:
         """Whether this client granted the lease, and has not seen it revoked or expired."""
         return self in self._core.shared.leases and self.renewal.loss is not LossReason.EXPIRED
+
+    @postponable
+    def stop_holders(self) -> None:
+        """Tell the holders of the lease's claims to stop, and wait for them as closing does."""
+        if self._core.is_forked or self.is_kept:
+            return
+        holds, now = [hold for hold in list(self.holds) if hold.is_in_use], self._caller.now
+        try:
+            for hold in holds:
+                hold.stop(None)
+            wait_for_holders(holds, now() + RELEASE_SECONDS, now)
+        finally:
+            for hold in holds:
+                hold.keep()
 
     @shielded
     def revoke(self, timeout: Duration | None) -> LeaseRevocation:
@@ -321,6 +345,8 @@ class LeaseKeeper:
         if self not in self._core.shared.leases:
             return
         self._stop(LossReason.CLOSED)
+        if self.is_kept:
+            return
         with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
             self._core.backlog.add(self._revoke_if_held)
 
@@ -361,9 +387,11 @@ class LeaseLoss(LossSignal):
         """Marks the lease as lost if its deadline has passed."""
         self._clock = clock
 
-    @property
-    def reason(self) -> LossReason | None:
-        """The reason for the loss, or None while the lease is alive."""
+    def peek(self) -> LossReason | None:
+        """Return the reason for the loss, or None while the lease is alive.
+
+        :meta private:
+        """
         renewal = self._renewal
         if renewal.loss is None and self._clock() >= renewal.deadline:
             self._refresh()  # the deadline timer may fire late

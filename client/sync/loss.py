@@ -18,12 +18,31 @@ class LossSignal:
     def __init__(self) -> None:
         self._event = Event()
         self._callbacks: deque[Callable[[LossReason], object]] = deque()
-        self._is_notified = False
+        self._followers: deque[Callable[[LossReason], object]] = deque()
+        """The client's own callbacks, which do not tell the application."""
+        self._is_notified = self._was_seen = False
 
     @property
     def reason(self) -> LossReason | None:
         """The reason for the loss, or None if nothing was lost."""
+        reason = self.peek()
+        if reason is not None:
+            self._was_seen = True
+        return reason
+
+    def peek(self) -> LossReason | None:
+        """Return :attr:`reason` for the client's own use.
+
+        :meta private:
+        """
         raise NotImplementedError
+
+    def was_seen(self) -> bool:
+        """Return whether the application has learned of the loss, and may have stopped early.
+
+        :meta private:
+        """
+        return self._was_seen
 
     def is_set(self) -> bool:
         """Check for a loss without waiting.
@@ -50,7 +69,9 @@ class LossSignal:
             InvalidArgument: ``timeout`` is not a number or None.
         """
         seconds = wait_seconds("timeout", timeout)
-        return self.is_set() or self._event.wait(seconds)
+        if not self.is_set():
+            self._event.wait(seconds)
+        return self.is_set()
 
     def add_callback(self, callback: Callable[[LossReason], object]) -> None:
         """Register a function to call on loss, or call it now if the loss has already occurred.
@@ -81,6 +102,23 @@ class LossSignal:
         with suppress(ValueError, IndexError):  # it has already run, or is running
             self._callbacks.remove(callback)
 
+    def follow(self, callback: Callable[[LossReason], object]) -> None:
+        """Register a callback of the client itself, like :meth:`add_callback`.
+
+        :meta private:
+        """
+        self._followers.append(callback)
+        if self._is_notified:
+            self.notify()
+
+    def unfollow(self, callback: Callable[[LossReason], object]) -> None:
+        """Undo :meth:`follow`.
+
+        :meta private:
+        """
+        with suppress(ValueError, IndexError):  # it has already run, or is running
+            self._followers.remove(callback)
+
     def notify(self) -> None:
         """Wake all waiters, and run the callbacks unless the application caused the loss.
 
@@ -88,8 +126,10 @@ class LossSignal:
         """
         self._event.set()
         self._is_notified = True
-        if self.reason in LOSS_CAUSES:
-            call_all(self._callbacks, self.reason)
+        if self.peek() in LOSS_CAUSES:
+            call_all(self._followers, self.peek())
+            if self._callbacks:
+                call_all(self._callbacks, self.reason)
 
 
 __generated__ = True  # for runtime/reentrancy.py

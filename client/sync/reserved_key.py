@@ -6,6 +6,7 @@ from contextlib import suppress
 from functools import cached_property
 
 from ..arguments import Duration
+from ..error_handler.classification import AttemptError
 from ..errors import ClientClosed, NoSpace
 from ..operations import kv
 from ..operations.txn import Txn, commit_until_known
@@ -33,6 +34,8 @@ class ReservedKey:
         """The key as last read, or None if it is not known to exist."""
         self.is_gone = False
         """Whether the claim is known to have left the queue."""
+        self.was_intact: bool | None = None
+        """Whether the key still existed when it was to be deleted, or None if that is unknown."""
         self.lease = lease
         self.on_missing: Callable[[], None] = lambda: None
         """Called when a snapshot restore has removed :attr:`current`."""
@@ -138,7 +141,8 @@ class ReservedKey:
 
     def end_on_close(self, seconds: float) -> None:
         """Delete the key as the client closes, unless closing revokes the key's lease."""
-        is_revoked_too = keeper_of(self.lease) in self._core.shared.leases
+        keeper = keeper_of(self.lease)
+        is_revoked_too = keeper in self._core.shared.leases and not keeper.is_kept
         if is_revoked_too or self.is_gone or not self._may_exist:
             return
         self._delete(seconds)
@@ -147,12 +151,20 @@ class ReservedKey:
     def _delete(self, timeout: Duration | None) -> None:
         try:
             if known := self.current or self._find(timeout):
-                self._commit(leave(self.name, known.create_revision), timeout)
+                self._delete_known(self._core, known, timeout)
         except NoSpace:
             # Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete.
             # That is safe while the name is reserved for this claim.
             if self._has_name:
                 self._core.run_operation(kv.delete, self.name, timeout=timeout, retry="safe")
+
+    def _delete_known(self, core: RecipeCore, known: KeyValue, timeout: Duration | None) -> None:
+        txn = leave(self.name, known.create_revision)
+        unanswered: list[AttemptError] = []
+        response = core.run_operation(commit_until_known, txn, timeout, unanswered)
+        # An earlier attempt without a response may have deleted the key
+        if self.was_intact is None and (response.succeeded or not unanswered):
+            self.was_intact = response.succeeded
 
     def _find(self, timeout: Duration | None) -> KeyValue | None:
         """Read the key after a request to create it got no response."""

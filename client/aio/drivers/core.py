@@ -105,9 +105,9 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         """Stop the background work, waiting up to ``seconds``. Return whether there was any."""
         return not self.runtime.has_outlived_loop() and await stop_all(self._running, seconds)
 
-    def stop_terms(self, error: ClientClosed) -> list[Any]:
-        """Stop the leaders; see :meth:`.ClientCore.stop_terms`. Raises WrongEventLoop."""
-        return [] if self.runtime.has_outlived_loop() else super().stop_terms(error)
+    def stop_holders(self, error: ClientClosed) -> list[Any]:
+        """Stop the holders; see :meth:`.ClientCore.stop_holders`. Raises WrongEventLoop."""
+        return [] if self.runtime.has_outlived_loop() else super().stop_holders(error)
 
     def close(self, error: ClientClosed) -> tuple[list[Any], list[Any]]:
         """End all streams; see :meth:`.ClientCore.close`. Raises WrongEventLoop."""

@@ -1,10 +1,9 @@
 """The leases of recipes, and the checks of the claims on them."""
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from ...core.claim_checks import HeldKey
 from ...core.service_base import whole_core
-from ...operations.lease import revoke_until_known
 from ...results import KeyValue
 from ...streams.lease import open_until_known
 from ..lease import AsyncLease, AsyncLeases
@@ -22,12 +21,14 @@ def dedicated_lease(core: AsyncRecipeCore, ttl: int) -> AsyncLease:
     return AsyncLease(whole, open_until_known(whole.caller, ttl))
 
 
-async def revoke_after_close(core: AsyncRecipeCore, lease_id: int, seconds: float) -> None:
-    """Revoke a lease of a client that has closed, on a new connection."""
+async def run_on_new_connection(
+    core: AsyncRecipeCore, work: Callable[[AsyncRecipeCore], Awaitable[None]]
+) -> None:
+    """Run a release for a client that may have closed."""
     closed = whole_core(core)
     fresh = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
     try:
-        await fresh.run_operation(revoke_until_known, lease_id, seconds)
+        await work(AsyncRecipeCore(fresh))
     finally:
         await fresh.runtime.end()
 

@@ -12,8 +12,9 @@ from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
 from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
-from ...runtime.async_waiting import cleanup, run_to_completion, shielded, undone_by
+from ...runtime.async_waiting import cleanup, run_to_completion, running, shielded, undone_by
 from ...runtime.clock import monotonic
+from ..hold import AsyncHold
 from ..lease import AsyncLease
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..sweeper import AsyncSweeper
@@ -141,9 +142,9 @@ class AsyncDoubleBarrier:
     ) -> None:
         self._wait_seconds = wait_seconds("timeout", timeout)
         self._lease = kv_of(core).lease(ttl)
+        self._hold = AsyncHold(core)
         self._waiter = AsyncRoundWaiter(core, BarrierKeys(prefix, count), ttl)
 
-    @undone_by(lambda barrier, _: barrier._release())
     async def enter(self) -> Self:
         """Wait until all participants have arrived. Entering ``async with`` calls this.
 
@@ -155,6 +156,10 @@ class AsyncDoubleBarrier:
             ClaimLost: This client's lease was lost.
             InvalidArgument: This object has already been entered.
         """
+        return await self._enter(in_block=False)
+
+    @undone_by(lambda barrier, _: barrier._release())
+    async def _enter(self, *, in_block: bool) -> Self:
         if self._waiter.own_key:
             raise InvalidArgument("a double barrier can only be entered once; create a new one")
         deadline = monotonic() + self._wait_seconds
@@ -164,6 +169,8 @@ class AsyncDoubleBarrier:
             while not self._is_listed():
                 await self._waiter.await_listing()
             self._waiter.enter()
+            self._hold.assign(running(), in_block=in_block)
+            self._hold.begin(None, self._lease, is_shared=False)
         except BaseException:
             await self._release()
             raise
@@ -189,10 +196,13 @@ class AsyncDoubleBarrier:
     @cleanup
     async def _release(self) -> None:
         self._waiter.close()
-        await self._lease.__aexit__(None, None, None)
+        try:
+            await self._lease.__aexit__(None, None, None)
+        finally:
+            await self._hold.end()
 
     async def __aenter__(self) -> Self:
-        return await self.enter()
+        return await self._enter(in_block=True)
 
     async def __aexit__(
         self,

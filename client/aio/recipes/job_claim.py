@@ -36,6 +36,8 @@ from ...results import TxnResult
 from ...runtime import events
 from ...runtime.async_waiting import cleanup, shielded, sleep
 from ...runtime.clock import monotonic
+from ...streams.renewal import LossReason
+from ..hold import AsyncHold
 from ..lease import AsyncLease
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.leases import dedicated_lease
@@ -73,6 +75,7 @@ class AsyncJobClaim:
         self.namespace = core.full_key(b"")
         self.taken: Taken | None = None
         self.lost: AsyncJobLoss | None = None
+        self.hold = AsyncHold(core)
         self._last_bid: Bid | None = None
         self._pending: Bid | None = None
         """The bid to withdraw if the application never gets its job."""
@@ -83,6 +86,7 @@ class AsyncJobClaim:
 
     async def take(self, deadline: float) -> None:
         """Claim the first free job, or wait for one. Once it has a lease, it waits out outages."""
+        self._core.shared.check_not_closing()
         await self._renew_lease()
         backoff = BackoffSequence(environment.new_random())
         while self.taken is None:
@@ -100,6 +104,8 @@ class AsyncJobClaim:
                     await self._end_lease()
                     self.lease = None
                 await sleep(backoff.next_seconds())
+        assert self.lease is not None
+        self.hold.begin(self, self.lease, is_shared=self._dedicated_ttl is None)
 
     async def _renew_lease(self) -> AsyncLease:
         """Return the lease. Grant a dedicated one if there is none, or if it has been lost."""
@@ -257,6 +263,7 @@ class AsyncJobClaim:
             await (self.release() if is_failure else self.refund())
             raise
         await self._finish()
+        await self.hold.end()
 
     async def refund(self) -> None:
         """Release the job because the worker is shutting down, and do not count the attempt."""
@@ -312,6 +319,8 @@ class AsyncJobClaim:
                 self._report_unmoved(error)
         else:
             await self._finish()
+        finally:
+            await self.hold.end()
 
     async def _release_in_background(self, candidates: list[Txn], delay_seconds: float) -> None:
         for txn in candidates:
@@ -360,8 +369,32 @@ class AsyncJobClaim:
 
     @property
     def is_closing(self) -> bool:
-        """Whether the lease was lost because the client is closing or closed."""
-        return self.lease is not None and isinstance(self.lease.lost.cause, ClientClosed)
+        """Whether the client is closing or closed."""
+        return self._core.shared.closing is not None
+
+    def interruption(self) -> EtcdError | None:
+        """Return an error if the worker has seen ``lost`` set, and may have stopped early."""
+        if self.taken is None or self.lost is None or self.lease is None:
+            return None
+        if not (self.lost.was_seen() or self.lease.lost.was_seen()):
+            return None
+        if closing := self._core.shared.closing:
+            return ClientClosed(*closing.args)
+        lost = ClaimLost(self.taken.claim.key, str(self.lost.reason))
+        lost.__cause__ = self.lost.cause
+        return lost
+
+    def tell_to_stop(self, closing: ClientClosed | None) -> None:
+        """Implement :class:`.HeldClaim`."""
+        assert self.lost is not None
+        self.lost.end(LossReason.CLOSED, closing)
+
+    async def release_through(self, core: AsyncRecipeCore, seconds: float) -> None:
+        """Implement :class:`.HeldClaim`."""
+        if (build := self._on_close) is not None:
+            with suppress(LeaseNotFound):  # see _give_up
+                await core.run_operation(commit_until_known, build(), seconds)
+            self._set_on_close(None)
 
     def _set_on_close(self, build: Callable[[], Txn] | None) -> None:
         """Register the transaction that releases the job if the client closes, or unregister."""
@@ -374,8 +407,13 @@ class AsyncJobClaim:
             self._core.shared.claims[name] = self
 
     async def end_on_close(self, seconds: float) -> None:
-        """Release the job as the client closes."""
-        if (build := self._on_close) is not None:
+        """Release the job as the client closes, unless its worker is still at work."""
+        if self.hold.is_kept and (taken := self.taken):
+            if self.may_refund:  # now, because the process may end before the worker does
+                side_keys = self._keys.side_keys_of(self._keys.id_of(taken.job))
+                self.taken = replace(taken, side_keys=side_keys)
+                await self._give_up(self._keys.discount(taken), seconds)
+        elif (build := self._on_close) is not None:
             await self._give_up(build(), seconds)
             self._set_on_close(None)
 

@@ -23,18 +23,20 @@ class AsyncJobLoss(AsyncLeaseLoss):
             core,
             claim,
             lease.ttl,
-            lambda: self._end(LossReason.DELETED, None),
-            lambda cause: self._end(LossReason.after(cause), cause),
+            lambda: self.end(LossReason.DELETED, None),
+            lambda cause: self.end(LossReason.after(cause), cause),
         )
         self._is_checked = True
         self._claim_check.start()
-        self.add_callback(self._report)
+        self.follow(self._report)
         keeper.add_follower(self)
 
-    @property
-    def reason(self) -> LossReason | None:
-        """The reason for the loss, or None while the worker holds the job."""
-        return self._own_reason or super().reason
+    def peek(self) -> LossReason | None:
+        """Return the reason for the loss, or None while the worker holds the job.
+
+        :meta private:
+        """
+        return self._own_reason or super().peek()
 
     @property
     def cause(self) -> Exception | None:
@@ -49,7 +51,7 @@ class AsyncJobLoss(AsyncLeaseLoss):
             ClaimLost: The lease is alive, but the claim is gone or could not be verified.
                 This error is also a ``LeaseLost``.
         """
-        if self._own_reason:
+        if self.reason and self._own_reason:
             lost = _JobLost(self._key, self._own_reason.value, self._renewal.lease_id)
             raise lost from self._own_cause
         super().check()
@@ -61,16 +63,20 @@ class AsyncJobLoss(AsyncLeaseLoss):
         """
         self._is_checked = False
         self._claim_check.stop()
-        self.remove_callback(self._report)
+        self.unfollow(self._report)
 
-    def _end(self, reason: LossReason, cause: Exception | None) -> None:
+    def end(self, reason: LossReason, cause: Exception | None) -> None:
+        """Record the loss, unless the job is already lost or settled.
+
+        :meta private:
+        """
         was_checked = self._is_checked
         self.stop_checks()
-        if was_checked and self.reason is None:
+        if was_checked and self.peek() is None:
             self._own_cause, self._own_reason = cause, reason
             self._report(reason)
             self.notify()
 
     def _report(self, reason: LossReason) -> None:
-        if not self._renewal.is_revoked_here:
+        if reason in losses.LOSS_CAUSES and not self._renewal.is_revoked_here:
             losses.lock_lost(self._observer, self._claim_check.full_key, reason, self.cause)

@@ -29,7 +29,7 @@ from ...recipes.job_rules import (
     json_value,
 )
 from ...recipes.lock_queue import prefix_of
-from ...runtime.async_waiting import cleanup, shielded, undone_by
+from ...runtime.async_waiting import cleanup, running, shielded, undone_by
 from ...runtime.clock import monotonic
 from ..drivers.cancellation import Cancellation
 from ..lease import AsyncLease, AsyncLeaseLoss, check_lease
@@ -202,7 +202,8 @@ class AsyncJob:
 
     Exiting the block normally calls :meth:`done`, and exiting with an exception calls :meth:`nack`.
     Exiting does nothing if the block has already called :meth:`done`, :meth:`nack`, :meth:`fail` or
-    :meth:`requeue`.
+    :meth:`requeue`. A block that has seen :attr:`lost` set may have stopped early, so exiting it
+    returns the job, and raises ClaimLost or ClientClosed.
 
     A shutdown returns the job at once and does not use up an attempt. That covers task
     cancellation, KeyboardInterrupt, SystemExit and closing the client. To limit a job's run time,
@@ -287,7 +288,6 @@ class AsyncJob:
         assert self._claim.lease is not None
         return self._claim.lease.lost if self._claim.lost is None else self._claim.lost
 
-    @undone_by(lambda job, _: job._claim.withdraw())
     async def open(self) -> Self:
         """Wait for a job and claim it. Entering ``async with`` calls this.
 
@@ -300,9 +300,14 @@ class AsyncJob:
             WaitTimedOut: No job became available within the ``timeout`` given to ``take()``.
             InvalidArgument: This object has already been opened.
         """
+        return await self._open(in_block=False)
+
+    @undone_by(lambda job, _: job._claim.withdraw())
+    async def _open(self, *, in_block: bool) -> Self:
         if self._open_called:
             raise InvalidArgument("a job can only be taken once; call take() again")
         self._open_called = True
+        self._claim.hold.assign(running(), in_block=in_block)
         deadline = monotonic() + self._wait_seconds
         try:
             await self._claim.take(deadline)
@@ -377,7 +382,7 @@ class AsyncJob:
 
     async def __aenter__(self) -> Self:
         self._cancellation = self._cancellation or Cancellation()
-        return await self.open()
+        return await self._open(in_block=True)
 
     @cleanup
     async def __aexit__(
@@ -391,6 +396,9 @@ class AsyncJob:
         elif kind is not None:
             await self._nack(None, GIVEN_BACK if error is None else error)
         elif not self._is_settled:
+            if interruption := self._claim.interruption():
+                await self._nack(0, interruption)
+                raise interruption
             await self.done()
 
     def __repr__(self) -> str:

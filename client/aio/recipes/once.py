@@ -36,7 +36,7 @@ async def once(
     core: AsyncRecipeCore,
     name: KeyLike,
     work: Callable[[AsyncLeadership], Awaitable[object]],
-    every: Every,
+    every: Every | None,
     period: str | None,
     ttl: Ttl,
 ) -> bool:
@@ -61,12 +61,12 @@ async def once(
 
 
 async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: AsyncTerm) -> bool:
-    """Run the work. Return False if leadership was lost before it finished."""
+    """Run the work. Return False if the loss of leadership may have cut it short."""
     leadership = term.leadership
 
     async def finish() -> bool:
         await call(work, leadership)
-        return True
+        return not leadership.lost.was_seen()
 
     try:
         return bool(await term.run(finish))
@@ -78,7 +78,7 @@ async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: As
 
 async def _record(core: AsyncRecipeCore, task: Task, own_name: bytes) -> None:
     """Record that the work is done, even if leadership has been lost in the meantime."""
-    lease = await leases_of(core).grant(task.kept_seconds)
+    lease = None if task.kept_seconds is None else await leases_of(core).grant(task.kept_seconds)
     await kv_of(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 

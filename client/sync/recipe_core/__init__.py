@@ -36,7 +36,7 @@ class RecipeCore(CoreHolder[SyncCore]):
         self._bound_core = core
         self._caller = core.caller
         self.shared = core.shared
-        """The leases, claims and terms that the client holds, and the progress of its closing."""
+        """The leases and claims that the client holds, and the progress of its closing."""
         self.backlog = core.backlog
         """The releases that are retried in the background."""
         self.observer = core.caller.observer

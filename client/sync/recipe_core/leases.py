@@ -5,7 +5,6 @@ from collections.abc import Callable
 
 from ...core.claim_checks import HeldKey
 from ...core.service_base import whole_core
-from ...operations.lease import revoke_until_known
 from ...results import KeyValue
 from ...streams.lease import open_until_known
 from ..lease import Lease, Leases
@@ -23,12 +22,12 @@ def dedicated_lease(core: RecipeCore, ttl: int) -> Lease:
     return Lease(whole, open_until_known(whole.caller, ttl))
 
 
-def revoke_after_close(core: RecipeCore, lease_id: int, seconds: float) -> None:
-    """Revoke a lease of a client that has closed, on a new connection."""
+def run_on_new_connection(core: RecipeCore, work: Callable[[RecipeCore], None]) -> None:
+    """Run a release for a client that may have closed."""
     closed = whole_core(core)
     fresh = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
     try:
-        fresh.run_operation(revoke_until_known, lease_id, seconds)
+        work(RecipeCore(fresh))
     finally:
         fresh.runtime.end()
 

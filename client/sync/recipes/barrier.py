@@ -14,7 +14,8 @@ from ...operations.txn import Txn, commit_until_known, put
 from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
 from ...runtime.clock import monotonic
-from ...runtime.waiting import cleanup, run_to_completion, shielded, undone_by
+from ...runtime.waiting import cleanup, run_to_completion, running, shielded, undone_by
+from ..hold import Hold
 from ..lease import Lease
 from ..recipe_core import RecipeCore, kv_of
 from ..sweeper import Sweeper
@@ -142,9 +143,9 @@ class DoubleBarrier:
     ) -> None:
         self._wait_seconds = wait_seconds("timeout", timeout)
         self._lease = kv_of(core).lease(ttl)
+        self._hold = Hold(core)
         self._waiter = RoundWaiter(core, BarrierKeys(prefix, count), ttl)
 
-    @undone_by(lambda barrier, _: barrier._release())
     def enter(self) -> Self:
         """Wait until all participants have arrived. Entering ``with`` calls this.
 
@@ -156,6 +157,10 @@ class DoubleBarrier:
             ClaimLost: This client's lease was lost.
             InvalidArgument: This object has already been entered.
         """
+        return self._enter(in_block=False)
+
+    @undone_by(lambda barrier, _: barrier._release())
+    def _enter(self, *, in_block: bool) -> Self:
         if self._waiter.own_key:
             raise InvalidArgument("a double barrier can only be entered once; create a new one")
         deadline = monotonic() + self._wait_seconds
@@ -165,6 +170,8 @@ class DoubleBarrier:
             while not self._is_listed():
                 self._waiter.await_listing()
             self._waiter.enter()
+            self._hold.assign(running(), in_block=in_block)
+            self._hold.begin(None, self._lease, is_shared=False)
         except BaseException:
             self._release()
             raise
@@ -190,10 +197,13 @@ class DoubleBarrier:
     @cleanup
     def _release(self) -> None:
         self._waiter.close()
-        self._lease.__exit__(None, None, None)
+        try:
+            self._lease.__exit__(None, None, None)
+        finally:
+            self._hold.end()
 
     def __enter__(self) -> Self:
-        return self.enter()
+        return self._enter(in_block=True)
 
     def __exit__(
         self,

@@ -37,6 +37,8 @@ from ...results import TxnResult
 from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, shielded, sleep
+from ...streams.renewal import LossReason
+from ..hold import Hold
 from ..lease import Lease
 from ..recipe_core import RecipeCore, kv_of
 from ..recipe_core.leases import dedicated_lease
@@ -74,6 +76,7 @@ class JobClaim:
         self.namespace = core.full_key(b"")
         self.taken: Taken | None = None
         self.lost: JobLoss | None = None
+        self.hold = Hold(core)
         self._last_bid: Bid | None = None
         self._pending: Bid | None = None
         """The bid to withdraw if the application never gets its job."""
@@ -84,6 +87,7 @@ class JobClaim:
 
     def take(self, deadline: float) -> None:
         """Claim the first free job, or wait for one. Once it has a lease, it waits out outages."""
+        self._core.shared.check_not_closing()
         self._renew_lease()
         backoff = BackoffSequence(environment.new_random())
         while self.taken is None:
@@ -101,6 +105,8 @@ class JobClaim:
                     self._end_lease()
                     self.lease = None
                 sleep(backoff.next_seconds())
+        assert self.lease is not None
+        self.hold.begin(self, self.lease, is_shared=self._dedicated_ttl is None)
 
     def _renew_lease(self) -> Lease:
         """Return the lease. Grant a dedicated one if there is none, or if it has been lost."""
@@ -258,6 +264,7 @@ class JobClaim:
             (self.release() if is_failure else self.refund())
             raise
         self._finish()
+        self.hold.end()
 
     def refund(self) -> None:
         """Release the job because the worker is shutting down, and do not count the attempt."""
@@ -311,6 +318,8 @@ class JobClaim:
                 self._report_unmoved(error)
         else:
             self._finish()
+        finally:
+            self.hold.end()
 
     def _release_in_background(self, candidates: list[Txn], delay_seconds: float) -> None:
         for txn in candidates:
@@ -359,8 +368,32 @@ class JobClaim:
 
     @property
     def is_closing(self) -> bool:
-        """Whether the lease was lost because the client is closing or closed."""
-        return self.lease is not None and isinstance(self.lease.lost.cause, ClientClosed)
+        """Whether the client is closing or closed."""
+        return self._core.shared.closing is not None
+
+    def interruption(self) -> EtcdError | None:
+        """Return an error if the worker has seen ``lost`` set, and may have stopped early."""
+        if self.taken is None or self.lost is None or self.lease is None:
+            return None
+        if not (self.lost.was_seen() or self.lease.lost.was_seen()):
+            return None
+        if closing := self._core.shared.closing:
+            return ClientClosed(*closing.args)
+        lost = ClaimLost(self.taken.claim.key, str(self.lost.reason))
+        lost.__cause__ = self.lost.cause
+        return lost
+
+    def tell_to_stop(self, closing: ClientClosed | None) -> None:
+        """Implement :class:`.HeldClaim`."""
+        assert self.lost is not None
+        self.lost.end(LossReason.CLOSED, closing)
+
+    def release_through(self, core: RecipeCore, seconds: float) -> None:
+        """Implement :class:`.HeldClaim`."""
+        if (build := self._on_close) is not None:
+            with suppress(LeaseNotFound):  # see _give_up
+                core.run_operation(commit_until_known, build(), seconds)
+            self._set_on_close(None)
 
     def _set_on_close(self, build: Callable[[], Txn] | None) -> None:
         """Register the transaction that releases the job if the client closes, or unregister."""
@@ -373,8 +406,13 @@ class JobClaim:
             self._core.shared.claims[name] = self
 
     def end_on_close(self, seconds: float) -> None:
-        """Release the job as the client closes."""
-        if (build := self._on_close) is not None:
+        """Release the job as the client closes, unless its worker is still at work."""
+        if self.hold.is_kept and (taken := self.taken):
+            if self.may_refund:  # now, because the process may end before the worker does
+                side_keys = self._keys.side_keys_of(self._keys.id_of(taken.job))
+                self.taken = replace(taken, side_keys=side_keys)
+                self._give_up(self._keys.discount(taken), seconds)
+        elif (build := self._on_close) is not None:
             self._give_up(build(), seconds)
             self._set_on_close(None)
 

@@ -31,7 +31,7 @@ from ...recipes.job_rules import (
 )
 from ...recipes.lock_queue import prefix_of
 from ...runtime.clock import monotonic
-from ...runtime.waiting import cleanup, shielded, undone_by
+from ...runtime.waiting import cleanup, running, shielded, undone_by
 from ..drivers.cancellation import Cancellation
 from ..lease import Lease, LeaseLoss, check_lease
 from ..recipe_core import RecipeCore, kv_of
@@ -201,7 +201,8 @@ class Job:
 
     Exiting the block normally calls :meth:`done`, and exiting with an exception calls :meth:`nack`.
     Exiting does nothing if the block has already called :meth:`done`, :meth:`nack`, :meth:`fail` or
-    :meth:`requeue`.
+    :meth:`requeue`. A block that has seen :attr:`lost` set may have stopped early, so exiting it
+    returns the job, and raises ClaimLost or ClientClosed.
 
     A shutdown returns the job at once and does not use up an attempt. That covers task
     cancellation, KeyboardInterrupt, SystemExit and closing the client. To limit a job's run time,
@@ -286,7 +287,6 @@ class Job:
         assert self._claim.lease is not None
         return self._claim.lease.lost if self._claim.lost is None else self._claim.lost
 
-    @undone_by(lambda job, _: job._claim.withdraw())
     def open(self) -> Self:
         """Wait for a job and claim it. Entering ``with`` calls this.
 
@@ -299,9 +299,14 @@ class Job:
             WaitTimedOut: No job became available within the ``timeout`` given to ``take()``.
             InvalidArgument: This object has already been opened.
         """
+        return self._open(in_block=False)
+
+    @undone_by(lambda job, _: job._claim.withdraw())
+    def _open(self, *, in_block: bool) -> Self:
         if self._open_called:
             raise InvalidArgument("a job can only be taken once; call take() again")
         self._open_called = True
+        self._claim.hold.assign(running(), in_block=in_block)
         deadline = monotonic() + self._wait_seconds
         try:
             self._claim.take(deadline)
@@ -376,7 +381,7 @@ class Job:
 
     def __enter__(self) -> Self:
         self._cancellation = self._cancellation or Cancellation()
-        return self.open()
+        return self._open(in_block=True)
 
     @cleanup
     def __exit__(
@@ -390,6 +395,9 @@ class Job:
         elif kind is not None:
             self._nack(None, GIVEN_BACK if error is None else error)
         elif not self._is_settled:
+            if interruption := self._claim.interruption():
+                self._nack(0, interruption)
+                raise interruption
             self.done()
 
     def __repr__(self) -> str:

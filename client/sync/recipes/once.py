@@ -37,7 +37,7 @@ def once(
     core: RecipeCore,
     name: KeyLike,
     work: Callable[[Leadership], object],
-    every: Every,
+    every: Every | None,
     period: str | None,
     ttl: Ttl,
 ) -> bool:
@@ -62,12 +62,12 @@ def once(
 
 
 def _finish(work: Callable[[Leadership], object], term: Term) -> bool:
-    """Run the work. Return False if leadership was lost before it finished."""
+    """Run the work. Return False if the loss of leadership may have cut it short."""
     leadership = term.leadership
 
     def finish() -> bool:
         call(work, leadership)
-        return True
+        return not leadership.lost.was_seen()
 
     try:
         return bool(term.run(finish))
@@ -79,7 +79,7 @@ def _finish(work: Callable[[Leadership], object], term: Term) -> bool:
 
 def _record(core: RecipeCore, task: Task, own_name: bytes) -> None:
     """Record that the work is done, even if leadership has been lost in the meantime."""
-    lease = leases_of(core).grant(task.kept_seconds)
+    lease = None if task.kept_seconds is None else leases_of(core).grant(task.kept_seconds)
     kv_of(core).put(task.done, own_name, lease=lease, retry="at_least_once")
 
 

@@ -1,0 +1,138 @@
+"""The time during which application code relies on a lock, leadership, job or double barrier.
+
+Closing the client must not hand a claim to the next process while its holder is still at work::
+
+    acquired --> the holder works --> the holder has left --> released
+                        |
+                        +-- the client closes --> stop(), wait() --> timeout: keep(), renewal ends
+
+A holder outlives ``close`` if it is slow, or if its own thread or task makes that call. Its lease
+is then left to expire. If the holder leaves before the process ends, it still releases the claim,
+on a new connection. The block of a lease that several claims share ends in the same way.
+"""
+
+import math
+from contextlib import suppress
+from functools import partial
+from typing import Protocol
+
+from ..errors import ClientClosed, EtcdError
+from ..operations.lease import revoke_until_known
+from ..runtime.async_waiting import Event, may_be_working, running
+from ..streams.release import RELEASE_SECONDS
+from .lease import AsyncLease, AsyncLeaseKeeper, keeper_of
+from .recipe_core import AsyncRecipeCore
+from .recipe_core.leases import run_on_new_connection
+
+
+class HeldClaim(Protocol):
+    """The claim that a hold protects."""
+
+    def tell_to_stop(self, closing: ClientClosed | None) -> None:
+        """Set the ``lost`` signal. ``closing`` is None if only the lease is being closed."""
+
+    async def release_through(self, core: AsyncRecipeCore, seconds: float) -> None:
+        """Release the claim with another core, without revoking its lease."""
+
+
+class AsyncHold:
+    """The application's use of one claim. It stays with the process that began it."""
+
+    _claim: HeldClaim | None
+    _keeper: AsyncLeaseKeeper
+
+    def __init__(self, core: AsyncRecipeCore) -> None:
+        self._core = core
+        self.runners: list[object] = []
+        """The threads or tasks that the hold depends on, which therefore must not wait for it."""
+        self._is_in_block = self._is_active = False
+        self.is_kept = False
+        """Whether closing has left the release to the holder."""
+        self._waiters: list[Event] = []
+
+    def assign(self, runner: object, *, in_block: bool) -> None:
+        """Record which thread or task asks for the claim, and whether it is entering a block."""
+        self.runners.append(runner)
+        self._is_in_block = in_block
+
+    def begin(self, claim: HeldClaim | None, lease: AsyncLease, *, is_shared: bool) -> None:
+        """Register the hold, before the application gets the claim.
+
+        Args:
+            claim: The claim, or None if it has no signal and ends with its lease.
+            lease: The claim's lease.
+            is_shared: Whether that lease is the application's.
+
+        Raises:
+            ClientClosed: The client is closing. The caller must release the claim.
+        """
+        self._claim, self._keeper, self._is_active = claim, keeper_of(lease), True
+        self._core.shared.holds.add(self)
+        if is_shared:
+            self._keeper.holds.add(self)
+        self._core.shared.check_not_closing()  # last, because close() may have listed the holds
+
+    # The side that closes
+
+    @property
+    def is_in_use(self) -> bool:
+        """Whether the holder may still be at work, from the caller's point of view.
+
+        A block counts even if its thread has ended, because an exit stack can move it to another.
+        """
+        return self._is_active and (self._is_in_block or may_be_working(self.runners[0]))
+
+    @property
+    def is_caller(self) -> bool:
+        """Whether the current thread or task is the holder."""
+        return running() in self.runners
+
+    def stop(self, closing: ClientClosed | None) -> None:
+        """Tell the holder to stop."""
+        if self._claim is not None:
+            self._claim.tell_to_stop(closing)
+
+    async def wait(self, seconds: float = math.inf) -> None:
+        """Wait until the holder has left, unless that depends on the caller."""
+        left = Event()
+        self._waiters.append(left)  # first, because the holder may leave at any moment
+        if self.is_in_use and not self.is_caller:
+            await left.wait(seconds)
+
+    def keep(self) -> None:
+        """Leave the release of the claim and its lease to the holder, if it is still at work."""
+        if self.is_in_use:
+            self.is_kept = self._keeper.is_kept = True
+
+    # The side that holds
+
+    async def end(self) -> None:
+        """Record that the holder has left, and make up for a release that closing left to it."""
+        try:
+            if self._is_active and self.is_kept and not self._core.is_forked:
+                call = self._core.shared.close_call
+                seconds = RELEASE_SECONDS if call is None else min(call.seconds, RELEASE_SECONDS)
+                if seconds:
+                    with suppress(EtcdError):  # the lease expires instead
+                        await run_on_new_connection(self._core, partial(self._release, seconds))
+        finally:
+            self.drop()
+
+    async def _release(self, seconds: float, core: AsyncRecipeCore) -> None:
+        if self._claim is not None:
+            await self._claim.release_through(core, seconds)
+        keeper = self._keeper
+        keeper.holds.discard(self)
+        if keeper.needs_revoking and not any(hold.is_kept for hold in list(keeper.holds)):
+            await core.run_operation(revoke_until_known, keeper.id, seconds)
+            keeper.close()
+
+    def drop(self) -> None:
+        """Record that the holder has left, without sending anything."""
+        if not self._is_active or self._core.is_forked:
+            return
+        self._is_active = False
+        self._core.shared.holds.discard(self)
+        self._keeper.holds.discard(self)
+        for waiter in self._waiters:
+            waiter.set()
