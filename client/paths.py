@@ -29,8 +29,26 @@ def full_path(path: PathLike) -> str:
     return name
 
 
+def usable_path(path: PathLike) -> str:
+    """Return a full path, or its relative form if only that can be opened at the moment.
+
+    After ``sudo -u``, for example, the process may use its working directory, but may not search
+    the directories above it. Both forms name the same file, also after a ``chdir``.
+    """
+    name = os.fsdecode(path)
+    try:
+        directory = os.getcwd()
+    except OSError:
+        return name
+    prefix = os.path.join(directory, "")
+    if name.startswith(prefix) and not os.path.isdir(directory):
+        return name.removeprefix(prefix).lstrip(os.sep)
+    return name
+
+
 def socket_address(path: str) -> str:
     """Return a Unix socket's full path, or its relative one if the system would reject that."""
+    path = usable_path(path)
     if len(os.fsencode(path)) > _MAX_SOCKET_BYTES:
         with suppress(OSError, ValueError):
             return min(path, os.path.relpath(path), key=len)

@@ -11,6 +11,7 @@ from ...protos.errors import INVALID_AUTH_TOKEN, Code
 from ..arguments import TOKEN_FORMAT, bare_token, is_text, is_token
 from ..endpoints import PathLike
 from ..errors import ConfigError, NotSent, Unauthenticated
+from ..paths import usable_path
 from ..runtime.flow import CallBlocking, Flow
 from ..tokens import SIMPLE_TOKEN
 from .token import MAX_REJECTION_SECONDS, REPLICATION_SECONDS, Token
@@ -115,7 +116,7 @@ def password_file_reader(path: PathLike) -> Callable[[], str]:
 
     def read() -> str:
         try:
-            with (saved_open if sys.is_finalizing() else open)(path, "rb") as file:
+            with (saved_open if sys.is_finalizing() else open)(usable_path(path), "rb") as file:
                 data = file.read(MAX_FILE_BYTES + 1)
             if len(data) > MAX_FILE_BYTES:
                 raise invalid(f"is larger than {MAX_FILE_BYTES} bytes")

@@ -14,7 +14,7 @@ from ...base.text.nesting import TooDeep, check_depth, parse_toml
 from ...base.text.text_files import UndecodableText, decode_text, paste_hint, read_limited
 from ..errors import ConfigError
 from ..formats.suffixes import format_of
-from ..paths import full_path
+from ..paths import full_path, usable_path
 lazy from ..formats.json_file import read_json
 lazy from ..formats.yaml_file import read_yaml
 
@@ -78,7 +78,7 @@ def _read(name: str) -> str:
     path = name
     try:
         path = full_path(name)
-        text = decode_text(read_limited(path, MAX_FILE_BYTES))
+        text = decode_text(read_limited(usable_path(path), MAX_FILE_BYTES))
     except OSError as error:
         where = "" if path == name else f" ({path})"
         raise ConfigError(name, f"cannot be read: {error.strerror}{where}") from error

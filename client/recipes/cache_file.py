@@ -7,6 +7,7 @@ from typing import Any
 
 from ...base.files import write_atomically
 from ..endpoints import PathLike
+from ..paths import usable_path
 
 
 def cache_path(cache_file: PathLike | None, *, is_isolated: bool) -> PathLike | None:
@@ -21,6 +22,7 @@ def read_cache_file(path: Path) -> dict[str, Any]:
 
 
 def _read(path: Path) -> bytes:
+    path = Path(usable_path(path))
     # Reading a pipe would block, and writing would replace a device.
     if path.exists() and not path.is_file():
         raise OSError(f"{path} is not a regular file")
@@ -36,6 +38,8 @@ def write_cache_file(path: Path, text: str) -> None:
     with suppress(FileNotFoundError, PermissionError):
         if _read(path) == text.encode():
             return
-    path = path.resolve()  # Replace a symlink's target, not the symlink.
+    path = Path(usable_path(path))
+    if path.is_symlink():  # Replace its target, not the symlink.
+        path = Path(usable_path(path.resolve()))
     path.parent.mkdir(parents=True, exist_ok=True)
     write_atomically(path, text.encode())

@@ -12,7 +12,7 @@ from ...base.extras import install
 from ...base.text.pem_files import Pem, PemError, check_key_pair, is_encrypted, key_file
 from ..endpoints import Tls
 from ..errors import ConfigError
-from ..paths import PathLike, is_pem_text
+from ..paths import PathLike, is_pem_text, usable_path
 
 _WEAK: Final = ("KEY_TOO_SMALL", "MD_TOO_WEAK")
 """The ends of OpenSSL's reasons for a certificate below its security level."""
@@ -103,7 +103,7 @@ def _read(setting: str, source: PathLike | bytes | None) -> Pem | None:
         text = source.replace("\\r", "\r").replace("\\n", "\n")
         return Pem.parse(setting, "the text", text.encode(errors="replace"))
     try:
-        return Pem.read(setting, source)
+        return Pem.read(setting, usable_path(source))
     except PemError:
         raise
     except (TypeError, ValueError) as error:

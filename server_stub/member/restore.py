@@ -139,8 +139,8 @@ async def restore(request: RestoreRequest) -> ClusterMember:
 
 def _staged_wal_path(wal_path: Path, member: Path, staging: Path) -> Path:
     """Return where to write the WAL. If it belongs inside ``member``, it is staged too."""
-    wal_path, member = Path(os.path.realpath(wal_path)), Path(os.path.realpath(member))
-    return staging / wal_path.relative_to(member) if wal_path.is_relative_to(member) else wal_path
+    real, member = Path(os.path.realpath(wal_path)), Path(os.path.realpath(member))
+    return staging / real.relative_to(member) if real.is_relative_to(member) else wal_path
 
 
 def _check_vacant(member: Path) -> None:

@@ -88,7 +88,8 @@ class SnapshotReceiver:
 
     async def _store(self, body: _Body, message: Message) -> None:
         self._directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-        own = Path(tempfile.mkdtemp(_PARTIAL, dir=self._directory))
+        # The absolute path from mkdtemp would need permission for all directories above
+        own = self._directory / Path(tempfile.mkdtemp(_PARTIAL, dir=self._directory)).name
         try:
             with _create(own / "bbolt") as file:
                 while part := await body.part():

@@ -14,7 +14,6 @@ left unchanged. Unrelated files, such as a backup, are logged and otherwise left
 import logging
 import os
 import struct
-import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -205,8 +204,10 @@ def _lock(path: Path, *, remove_if_empty: bool = False) -> ExitStack:
 def _probe_writable(path: Path) -> None:
     """Create a file as a test, because the mode bits do not reveal a read-only mount."""
     try:
-        with tempfile.NamedTemporaryFile(dir=path, prefix=".probe-"):
-            pass
+        # Not with tempfile, whose absolute path needs permission for all directories above
+        probe = path / f".probe-{os.urandom(4).hex()}"
+        probe.touch(exist_ok=False)
+        probe.unlink()
     except OSError as error:
         raise DataDirError(path, f"cannot write to it: {error.strerror}") from error
 

@@ -231,14 +231,16 @@ class LmdbFile:
 
     def _copy(self, directory: Path, write: Callable[[BinaryIO], None]) -> Path:
         with self._convert_errors(f"cannot be copied to {directory}"), self._copying:
-            handle, name = tempfile.mkstemp(_COPY_SUFFIX, dir=directory)
+            # Not with tempfile, whose absolute path needs permission for all directories above
+            path = directory / f"tmp{os.urandom(8).hex()}{_COPY_SUFFIX}"
+            path.touch(0o600, exist_ok=False)
             try:
-                with open(handle, "w+b") as file:
+                with open(path, "r+b") as file:
                     write(file)
             except BaseException:
-                os.unlink(name)
+                path.unlink()
                 raise
-            return Path(name)
+            return path
 
     def copy_pages_in_use(self) -> None:
         """Write a defragmented copy next to the file, for :meth:`use_copy`.

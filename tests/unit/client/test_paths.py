@@ -7,9 +7,12 @@ from pathlib import Path
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client, ConfigError, Endpoint, Tls
+from etcd_pinwheel.client.auth.sources import password_file_reader
 from etcd_pinwheel.client.endpoints import resolve_endpoint, resolved_socket
 from etcd_pinwheel.client.paths import full_path
+from etcd_pinwheel.client.recipes.cache_file import read_cache_file, write_cache_file
 from tests.support.certificates import sign
+from tests.support.permissions import private_parent
 from tests.support.plugins.skips import not_applicable
 
 
@@ -87,3 +90,20 @@ def test_a_socket_in_a_deep_directory_is_dialed_by_its_relative_path(folder):
     (deep / "below").mkdir()
     os.chdir("below")
     assert resolved_socket(resolved) == os.path.join("..", "etcd.sock")
+
+
+@not_applicable(os.name == "nt", "Windows does not check the directories above a file")
+def test_relative_paths_need_no_permission_above_the_working_directory(folder, logged):
+    os.chdir("elsewhere")
+    sign(Path(), "own")
+    Path("password").write_text("sesame")
+    Path("etcd.toml").write_text('ca = "own.pem"\ncert = "own.pem"\nkey = "./own.key"')
+    earlier = Client("10.0.0.1", ca="own.pem")._runtime.endpoint_set
+    with private_parent():
+        Client("10.0.0.1", config="etcd.toml")
+        earlier.setup(earlier.endpoints[0])  # it has dropped its privileges since
+        assert password_file_reader(full_path("password"))() == "sesame"
+        write_cache_file(cache := Path(full_path("cache/file.json")), '{"a": 1}')
+        assert read_cache_file(cache) == {"a": 1}
+        assert resolved_socket(resolve_endpoint(Endpoint("unix:etcd.sock"))) == "etcd.sock"
+    assert logged == []

@@ -2,10 +2,12 @@
 
 import asyncio
 import hashlib
+import os
 import shutil
 import signal
 import tempfile
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -33,7 +35,8 @@ from etcd_pinwheel.server_stub.storage.data_dir import DataDir, DataDirError, lo
 from etcd_pinwheel.server_stub.storage.lmdb_file import LmdbFile
 from etcd_pinwheel.server_stub.storage.position import position_of
 from etcd_pinwheel.server_stub.storage.wal import Wal, read_whole_wal
-from tests.support.permissions import enforced_permissions
+from tests.support.permissions import enforced_permissions, private_parent
+from tests.support.plugins.skips import not_applicable
 from tests.support.server_stub.full_disk import file_size_limit
 from tests.support.server_stub.inprocess.served import Served
 
@@ -499,3 +502,16 @@ async def test_as_a_command(
     assert err.startswith(f"restore: cannot restore to {tmp_path / 'new'}: it already holds")
     assert main(["restore"]) == 2
     assert main(["restore", "--help"]) == 0
+
+
+@not_applicable(os.name == "nt", "Windows does not check the directories above a file")
+async def test_relative_paths_need_no_permission_above_the_working_directory(
+    snapshot: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (work := tmp_path / "home" / "work").mkdir(parents=True)
+    monkeypatch.chdir(work)
+    file = Path(shutil.copy(snapshot, "backup.db"))
+    with private_parent():
+        await restore(order(file, Path("new"), wal_dir=Path("wal")))
+        with closing(LmdbFile(Path("new/other/data"), 2**20)) as database:
+            assert database.copy_to(Path("new")).is_file()
