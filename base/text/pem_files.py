@@ -2,19 +2,24 @@
 
 OpenSSL does not find a block that is indented, follows a byte-order mark or is in UTF-16, and its
 errors do not name the file. This module rebuilds each block and validates it first.
+
+The ``ssl`` module loads a key only from a path. A key file is never copied to the disk for that,
+and key text only where the system has neither memory files nor pipes.
 """
 
+import errno
 import os
 import re
 import ssl
 from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass, field
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
 from typing import Final, Self
 lazy import tempfile
 
+from .memory_files import memory_file, pipe_file
 from .text_files import decode_text, read_limited
 
 _BLOCK: Final = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----(.+?)-----END \1-----", re.DOTALL)
@@ -22,6 +27,11 @@ _END: Final = re.compile(rb"-----END [^-]+-----")
 _CERTIFICATES: Final = frozenset({b"CERTIFICATE", b"X509 CERTIFICATE", b"TRUSTED CERTIFICATE"})
 _ENCRYPTION_HEADERS: Final = re.compile(rb" *Proc-Type: *4,ENCRYPTED +DEK-Info: *(\S+)")
 """The start of a key that is encrypted in OpenSSL's traditional format (RFC 1421)."""
+_PLAIN_KEY: Final = re.compile(
+    rb"(?m)(?:^|\A\xef\xbb\xbf)-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----[ \r]*\n"
+    rb"(?:[\w+/=][ -~]*\r?\n|\r?\n)+-----END "
+)
+"""A key block that OpenSSL can read as it is written."""
 _LINE_LENGTH: Final = 64
 _MAX_FILE_BYTES: Final = 16_000_000
 """Far more than a system's CA bundle."""
@@ -51,14 +61,17 @@ class Pem:
     """The label and the text of each block."""
     is_truncated: bool
     """Whether a block has no end, as in a file that is still being written."""
+    path: str | None = None
+    """The file, if it can be read again. None for text, and for the output of a command."""
 
     @classmethod
     def read(cls, setting: str, path: str | os.PathLike[str]) -> Self:
         """Read a file. Raises ``PemError`` if it is unreadable."""
         try:
-            return cls.parse(setting, os.fspath(path), read_limited(path, _MAX_FILE_BYTES))
+            pem = cls.parse(setting, os.fspath(path), read_limited(path, _MAX_FILE_BYTES))
         except OSError as error:
             raise PemError(setting, f"cannot read {os.fspath(path)}: {error.strerror}") from error
+        return replace(pem, path=pem.source) if os.path.isfile(path) else pem
 
     @classmethod
     def parse(cls, setting: str, source: str, data: bytes) -> Self:
@@ -133,21 +146,26 @@ def check_key_pair(cert: Pem, key: Pem, password: str = "") -> None:
     if not cert.certificates and cert.keys and key.certificates and not key.keys:
         raise cert.error(f"contains the key and {key.source} the certificate; swap the two")
     cert.check_certificates()
-    private_key = key.private_key(may_be_encrypted=bool(password))
+    key.private_key(may_be_encrypted=bool(password))
     first, *others = cert.certificates
     try:
-        if _key_matches(private_key, first, password):
+        if matches := _key_matches(key, first, password):
             return
-        is_misordered = any(_key_matches(private_key, each, password) for each in others)
+        is_misordered = any(_key_matches(key, each, password) for each in others)
     except (ssl.SSLError, ValueError) as error:  # ValueError: the password is too long
         if password:
             raise key.error("cannot be decrypted; check key_password") from error
         raise key.error(f"is corrupt: the key cannot be decoded ({error})") from error
-    except OSError:  # no temporary file can be written, so leave the check to the handshake
+    except OSError:  # OpenSSL cannot get at the key, so leave the check to the handshake
         return
     if is_misordered:
         raise cert.error("must start with the certificate that matches the key; reorder the chain")
-    raise key.error(f"does not match the certificate in {cert.source}")
+    problem = f"does not match the certificate in {cert.source}"
+    if matches is False:
+        raise key.error(problem)
+    if password:
+        raise key.error(f"{problem}, or cannot be decrypted; check key_password")
+    raise key.error(f"{problem}, or the key cannot be decoded")
 
 
 def load_key_pair(context: ssl.SSLContext, cert: Pem, key: Pem) -> None:
@@ -155,15 +173,16 @@ def load_key_pair(context: ssl.SSLContext, cert: Pem, key: Pem) -> None:
     cert.check_complete()
     check_key_pair(cert, key)
     try:
-        try:
-            with key_file(b"".join(cert.certificates) + key.private_key()) as path:
-                context.load_cert_chain(path, password="")
-        except ssl.SSLError:
-            raise
-        except OSError:  # without a temporary file, OpenSSL has to read the originals
-            context.load_cert_chain(cert.source, key.source, password="")
+        present(context, cert, key)
     except OSError as error:  # such as a key that is too weak for the context
         raise cert.error(f"cannot be loaded with the key in {key.source}: {error}") from error
+
+
+def present(context: ssl.SSLContext, cert: Pem, key: Pem, password: str = "") -> None:
+    """Make a context present a certificate chain. Raises OSError, or ValueError for a password."""
+    chain = b"".join(cert.certificates)
+    with _certificate_file(chain, cert.path) as cert_path, _key_file(key) as key_path:
+        context.load_cert_chain(cert_path, key_path, password)
 
 
 def load_authorities(context: ssl.SSLContext, ca: Pem) -> None:
@@ -179,27 +198,52 @@ def load_authorities(context: ssl.SSLContext, ca: Pem) -> None:
 def trust(context: ssl.SSLContext, certificates: bytes) -> None:
     """Trust validated certificate blocks."""
     if b"TRUSTED " in certificates:  # the ssl module loads this kind of block only from a file
-        with key_file(certificates) as path:
+        with _certificate_file(certificates) as path:
             context.load_verify_locations(path)
     else:
         context.load_verify_locations(cadata=certificates.decode("ascii"))
 
 
 @contextmanager
-def key_file(secret: bytes) -> Iterator[str]:
-    """Yield the path of a temporary file with a key, because ``ssl`` loads keys only from files.
+def _key_file(key: Pem) -> Iterator[str]:
+    """Yield a path from which OpenSSL can read the first key once. Raises OSError."""
+    block = key.keys[0]
+    with ExitStack() as stack:
+        if path := stack.enter_context(memory_file(block)):
+            yield path
+        elif key.path and _PLAIN_KEY.search(key.data):  # a pipe would hide the reason of an error
+            yield key.path
+        elif path := stack.enter_context(pipe_file(block)):
+            yield path
+        elif key.path:
+            raise OSError(
+                f"OpenSSL cannot read {key.source}; save it as ASCII, without indentation"
+            )
+        else:
+            yield stack.enter_context(_temporary_file(block))
 
-    The file is in memory where the system supports that. Otherwise only this user can read it.
-    """
-    if hasattr(os, "memfd_create"):
-        with open(os.memfd_create("key"), "wb", buffering=0) as file:
-            file.write(secret)
-            yield f"/proc/self/fd/{file.fileno()}"
-    else:
-        with tempfile.TemporaryDirectory() as folder:
-            path = Path(folder, "key")
-            path.write_bytes(secret)
-            yield os.fspath(path)
+
+@contextmanager
+def _certificate_file(blocks: bytes, original: str | None = None) -> Iterator[str]:
+    """Yield a path from which OpenSSL can read certificates once. Raises OSError."""
+    with ExitStack() as stack:
+        path = stack.enter_context(memory_file(blocks)) or stack.enter_context(pipe_file(blocks))
+        try:
+            path = path or stack.enter_context(_temporary_file(blocks))
+        except OSError:  # no directory is writable
+            if original is None:
+                raise
+            path = original
+        yield path
+
+
+@contextmanager
+def _temporary_file(data: bytes) -> Iterator[str]:
+    """Yield the path of a file that only this user can read."""
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "pem")
+        path.write_bytes(data)
+        yield os.fspath(path)
 
 
 def _rebuild(label: bytes, body: bytes) -> bytes:
@@ -225,15 +269,22 @@ def _first_corrupt(certificates: tuple[bytes, ...]) -> int:
     return 0
 
 
-def _key_matches(key: bytes, certificate: bytes, password: str) -> bool:
-    """Return whether a key matches a certificate. Raises SSLError if it cannot be decoded."""
+def _key_matches(key: Pem, certificate: bytes, password: str) -> bool | None:
+    """Return whether a key matches a certificate. Raises SSLError if it cannot be decoded.
+
+    None means either failure. For a key from a pipe, the ``ssl`` module reports only a failed seek.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.set_ciphers("ALL:@SECLEVEL=0")  # the server decides how strong a key has to be
-    with key_file(certificate + key) as path:
+    with _certificate_file(certificate) as cert_path, _key_file(key) as key_path:
         try:
-            context.load_cert_chain(path, password=password)
+            context.load_cert_chain(cert_path, key_path, password)
         except ssl.SSLError as error:
             if error.reason in _KEY_MISMATCH_REASONS:
                 return False
+            raise
+        except OSError as error:
+            if error.errno == errno.ESPIPE:
+                return None
             raise
     return True

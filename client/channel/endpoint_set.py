@@ -18,10 +18,23 @@ from .channel import Channel
 from .plaintext import PlaintextGuard
 
 
+class DecryptionNeeded(Exception):
+    """A key that has to be decrypted, on a thread that must not block.
+
+    Attributes:
+        decrypt: Does the slow work on the calling thread. The cache keeps its result.
+    """
+
+    def __init__(self, decrypt: Callable[[], object]) -> None:
+        super().__init__("the client key has not been decrypted yet")
+        self.decrypt = decrypt
+
+
 class EndpointSet[Setup]:
     """The endpoints of one client, which can change at run time.
 
-    New endpoints and their certificates are validated before any change takes effect.
+    New endpoints and their certificates are validated before any change takes effect. Only an
+    encrypted key that must not be decrypted on the calling thread is left to :meth:`setup`.
 
     Args:
         config: The client's configuration.
@@ -38,8 +51,14 @@ class EndpointSet[Setup]:
         self.endpoints = config.endpoints
         self.configured = config.endpoints
         """The endpoints that the application chose last, which discovery may have replaced."""
-        self._setups = {each: prepare(config, each) for each in config.endpoints}
+        self._setups = {each: self._first_setup(each) for each in config.endpoints}
         self.plaintext_guard = PlaintextGuard(config)
+
+    def _first_setup(self, endpoint: Endpoint) -> Setup | None:
+        try:
+            return self._prepare(self.config, endpoint)
+        except DecryptionNeeded:
+            return None
 
     def begin(self, channel: Channel) -> bool:
         """Start connecting, or return False if already started. Raises ClientClosed."""
@@ -76,7 +95,7 @@ class EndpointSet[Setup]:
             if if_configured is not None and if_configured is not self.configured:
                 return
             is_same = set(endpoints) == set(self.endpoints)
-            setups = {each: self._prepare(self.config, each) for each in endpoints if not is_same}
+            setups = {each: self._first_setup(each) for each in endpoints if not is_same}
             with self.plaintext_guard.switching_to(endpoints):
                 self.configured = endpoints if why == "set" else self.configured
                 if is_same:
@@ -94,7 +113,7 @@ class EndpointSet[Setup]:
 
         During certificate rotation the files may briefly not match each other. The last valid
         settings are then reused, and the next connection attempt reloads the files. Raises
-        ConfigError if there are no earlier settings.
+        ConfigError if there are no earlier settings, and DecryptionNeeded.
         """
         last = self._setups.get(endpoint)
         try:
@@ -104,13 +123,16 @@ class EndpointSet[Setup]:
                 raise
             events.certificates_kept(endpoint.url, str(error))
             return last
-        if last is not None:
+        if endpoint in self._setups:
             self._setups[endpoint] = setup
         return setup
 
     @property
-    def last_setups(self) -> dict[Endpoint, Setup]:
-        """The settings of each endpoint, with the certificates that were loaded last."""
+    def last_setups(self) -> dict[Endpoint, Setup | None]:
+        """The settings of each endpoint, with the certificates that were loaded last.
+
+        They are None until an encrypted key has been decrypted.
+        """
         return dict(self._setups)
 
     def current_config(self) -> Config:

@@ -9,7 +9,10 @@ from typing import Any
 
 from ....base import environment
 from ...channel.channel import Channel
-from ...channel.subchannel import Subchannel, SubchannelChanged
+from ...channel.endpoint_set import DecryptionNeeded
+from ...channel.endpoint_view import ConnectivityState
+from ...channel.failure_reason import cause
+from ...channel.subchannel import State, Subchannel, SubchannelChanged
 from ...config import Config
 from ...endpoints import EndpointLike
 from ...errors import WrongEventLoop
@@ -46,7 +49,7 @@ class AsyncRuntime:
     def __init__(self, config: Config) -> None:
         self.transport_name = select_transport(config)
         self._transport, self.endpoint_set = make_transport(
-            self.transport_name, config, self.in_background
+            self.transport_name, config, self.in_background, lambda: _running_loop() is None
         )
         self.channel: Channel
         """Set during assembly, because the channel and the runtime need each other."""
@@ -78,6 +81,13 @@ class AsyncRuntime:
                 self._discovering = self.in_background(self.run(self.discovery.in_background()))
         elif self._loop is not loop:
             raise WrongEventLoop(ANOTHER_LOOP)
+
+    async def enter(self) -> None:
+        """Decrypt the keys that the constructor has left, and begin. Raises ConfigError."""
+        for endpoint, setup in self.endpoint_set.last_setups.items():
+            if setup is None:
+                await asyncio.to_thread(self.endpoint_set.setup, endpoint)
+        self.begin()
 
     def has_outlived_loop(self) -> bool:
         """Return whether the client's event loop is closed, along with everything that ran on it.
@@ -239,7 +249,30 @@ class AsyncRuntime:
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a subchannel; see :meth:`.Runtime.open`."""
-        self._transport.open(subchannel, changed)
+        try:
+            self._transport.open(subchannel, changed)
+        except DecryptionNeeded as needed:
+            if subchannel.state is State.DRAINING:  # opened for one request, which follows at once
+                needed.decrypt()
+                self._transport.open(subchannel, changed)
+            else:
+                self.in_background(self._open_after(needed.decrypt, subchannel, changed))
+
+    async def _open_after(
+        self,
+        decrypt: Callable[[], object],
+        subchannel: Subchannel,
+        changed: weakref.WeakMethod[SubchannelChanged],
+    ) -> None:
+        """Decrypt a key on another thread, and then connect unless the channel has moved on."""
+        try:
+            await self._ask(asyncio.to_thread(decrypt))
+            if subchannel.state is State.DIALING and subchannel.handle is None:
+                self.channel.check_open()
+                self._transport.open(subchannel, changed)
+        except Exception as error:
+            if (report := changed()) is not None:
+                report(subchannel, ConnectivityState.FAILING, cause(error))
 
     def discard_connections(self) -> None:
         """Close a forked child's copies of the parent's sockets."""

@@ -3,6 +3,7 @@
 import asyncio
 import weakref
 from collections.abc import Callable, Coroutine
+from functools import cache, partial
 from typing import Any, Protocol, TypeAlias
 
 from ...channel.endpoint_set import EndpointSet
@@ -12,6 +13,7 @@ lazy from ...transport.grpcio.async_driver import GrpcioTransport
 lazy from ...transport.grpcio.channels import channel_setup
 lazy from ...transport.http2.async_driver import Http2Transport
 lazy from ...transport.http2.setup import connection_setup
+lazy from ...transport.key_cache import KeyCache
 
 InBackground: TypeAlias = Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
 
@@ -36,16 +38,18 @@ class Transport(Protocol):
 
 
 def make_transport(
-    name: str, config: Config, in_background: InBackground
+    name: str, config: Config, in_background: InBackground, may_block: Callable[[], bool]
 ) -> tuple[Transport, EndpointSet[Any]]:
     """Create a client's transport and the matching endpoint set.
 
     ``in_background`` runs a coroutine in a separate task. Only the selected transport is imported,
-    because grpcio takes longer to load than the rest of the client.
+    because grpcio takes longer to load than the rest of the client. ``may_block`` returns whether
+    the calling thread may decrypt a key.
     """
+    keys = cache(lambda: KeyCache(may_block))  # imported with the first TLS endpoint
     endpoint_set: EndpointSet[Any]
     if name == "grpcio":
-        endpoint_set = EndpointSet(config, channel_setup)
+        endpoint_set = EndpointSet(config, partial(channel_setup, keys=keys))
         return GrpcioTransport(endpoint_set, in_background), endpoint_set
-    endpoint_set = EndpointSet(config, connection_setup)
+    endpoint_set = EndpointSet(config, partial(connection_setup, keys=keys))
     return Http2Transport(endpoint_set, in_background), endpoint_set

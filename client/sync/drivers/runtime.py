@@ -98,6 +98,10 @@ class SyncRuntime:
         if first and self.discovery.runs_in_background:
             self.spawn(self.discovery.in_background(), lambda _: None)
 
+    def enter(self) -> None:
+        """Begin at the start of a ``with`` block. The constructor has decrypted the keys."""
+        self.begin()
+
     def set_endpoints(self, given: EndpointLike | Iterable[EndpointLike]) -> None:
         """Replace the endpoints. Raises ConfigError, ClientClosed."""
         self.channel.check_open()

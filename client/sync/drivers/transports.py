@@ -4,6 +4,7 @@ import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import cache, partial
 from typing import Any, Final, Protocol, TypeAlias
 
 from ...channel.endpoint_set import EndpointSet
@@ -16,6 +17,7 @@ lazy from ...transport.grpcio.channels import channel_setup
 lazy from ...transport.grpcio.thread_driver import GrpcioTransport
 lazy from ...transport.http2.setup import connection_setup
 lazy from ...transport.http2.thread_driver import Http2Transport
+lazy from ...transport.key_cache import KeyCache
 
 InBackground: TypeAlias = Callable[[Callable[[], None]], None]
 
@@ -67,11 +69,12 @@ def make_transport(
         InvalidArgument: gevent or eventlet patched threading too late, or only partially.
     """
     check_threads()
+    keys = cache(lambda: KeyCache())  # imported with the first TLS endpoint
     endpoint_set: EndpointSet[Any]
     if name == "grpcio":
-        endpoint_set = EndpointSet(config, _unless_reused(channel_setup))
+        endpoint_set = EndpointSet(config, _unless_reused(partial(channel_setup, keys=keys)))
         return GrpcioTransport(endpoint_set, in_background, workers), endpoint_set
-    endpoint_set = EndpointSet(config, _unless_reused(connection_setup))
+    endpoint_set = EndpointSet(config, _unless_reused(partial(connection_setup, keys=keys)))
     return Http2Transport(endpoint_set, in_background, look_up), endpoint_set
 
 

@@ -38,7 +38,8 @@ from ...config_sources.proxy import parse_proxy
 from ...endpoints import Endpoint, Tls, resolved_socket, tls_name
 from ...runtime.addresses import Address, format_address
 from ...runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
-from ..certificates import read_certificates
+from ..certificates import Certificates, read_certificates
+lazy from ..key_cache import KeyCache
 
 Options: TypeAlias = Sequence[tuple[str, ChannelArgument]]
 
@@ -89,7 +90,9 @@ def check_files() -> None:
             opened.enter_context(open(os.devnull, "rb", buffering=0))
 
 
-def channel_setup(config: Config, endpoint: Endpoint) -> ChannelSetup:
+def channel_setup(
+    config: Config, endpoint: Endpoint, keys: Callable[[], KeyCache] | None = None
+) -> ChannelSetup:
     """Return the setup for an endpoint. Raises ConfigError when a certificate cannot be read."""
     tls = config.tls_of(endpoint)
     options = dict(_options(config))
@@ -99,7 +102,7 @@ def channel_setup(config: Config, endpoint: Endpoint) -> ChannelSetup:
         options["grpc.ssl_target_name_override"] = tls_name(name)
         options["grpc.default_authority"] = tls_name(name)
     options |= config.grpc_options
-    credentials = None if tls is None else credentials_of(tls)
+    credentials = None if tls is None else credentials_of(tls, keys() if keys else None)
     asked = options.get("grpc.ssl_target_name_override", host)
     server_name = "" if tls is None else str(asked)
     has_own_timeout = _CONNECT_TIMEOUT in config.grpc_options
@@ -175,10 +178,11 @@ def _name_of_unix(endpoint: Endpoint) -> str | None:
     return "localhost" if endpoint.url.startswith("unixs:") else None
 
 
-def credentials_of(tls: Tls) -> grpc.ChannelCredentials:
+def credentials_of(tls: Tls, keys: KeyCache | None = None) -> grpc.ChannelCredentials:
     """Convert TLS settings to grpcio channel credentials. Raises ConfigError."""
     pems = read_certificates(tls)
-    return grpc.ssl_channel_credentials(pems.ca, pems.decrypted_key(), pems.cert)
+    key = (keys or KeyCache()).load(tls, pems, Certificates.decrypted_key)
+    return grpc.ssl_channel_credentials(pems.ca, key, pems.cert)
 
 
 _MAKERS: Final = {

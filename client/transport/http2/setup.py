@@ -18,7 +18,8 @@ from .request_heads import RequestHeads
 lazy from ....base.text.pem_files import trust
 lazy from ...config_sources.proxy import Proxy, parse_proxy
 lazy from ...endpoints import Tls as TlsFiles
-lazy from ..certificates import read_certificates
+lazy from ..certificates import Certificates, read_certificates
+lazy from ..key_cache import KeyCache
 lazy from .tls import Tls
 
 
@@ -75,8 +76,13 @@ class ConnectionSetup(NamedTuple):
         return host.strip("[]"), int(port)
 
 
-def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
-    """Return the setup for an endpoint. Raises ConfigError if TLS cannot be set up."""
+def connection_setup(
+    config: Config, endpoint: Endpoint, keys: Callable[[], KeyCache] | None = None
+) -> ConnectionSetup:
+    """Return the setup for an endpoint. Raises ConfigError if TLS cannot be set up.
+
+    ``keys`` returns the client's cache. Its TLS contexts are shared, so they must not be changed.
+    """
     tls = config.tls_of(endpoint)
     if tls is not None:
         environment.reject_in_simulation("TLS", "test it with LocalCluster(tls=True)")
@@ -89,7 +95,7 @@ def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
         is_unix=is_unix,
         authority=name or ("localhost" if is_unix else address),
         server_name="" if tls is None else tls_name(name or host),
-        tls=None if tls is None else _context(tls),
+        tls=None if tls is None else _context(tls, keys() if keys else KeyCache()),
         proxy=None if config.proxy is None or is_unix else parse_proxy(config.proxy),
         connect_seconds=config.connect_timeout,
         keepalive_seconds=config.keepalive_time,
@@ -101,21 +107,26 @@ def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
 _ROOTS_VARIABLE: Final = "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"
 
 
-def _context(files: TlsFiles) -> ssl.SSLContext:
+def _context(files: TlsFiles, keys: KeyCache) -> ssl.SSLContext:
     _ = Tls  # imported now, so that no connection has to import it
     pems = read_certificates(files)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.minimum_version = ssl.TLSVersion.TLSv1_2
-    context.set_alpn_protocols(["h2"])
-    # As in grpcio, an intermediate CA can be trusted without its root
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    _load_authorities(context, pems.ca)
-    pems.load_key_pair(context)
+    context = keys.load(files, pems, _context_with_key)
+    _load_authorities(context, pems.ca)  # also into a cached context: the system may have new ones
     if (name := files.server_name) is not None:
         try:
             context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname=tls_name(name))
         except (ValueError, TypeError, OSError) as error:
             raise ConfigError("server_name", f"must be a host name; got {name!r}") from error
+    return context
+
+
+def _context_with_key(pems: Certificates) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.set_alpn_protocols(["h2"])
+    # As in grpcio, an intermediate CA can be trusted without its root
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    pems.load_key_pair(context)
     return context
 
 

@@ -20,6 +20,7 @@ from etcd_pinwheel.server_stub.client_certificates import RevocationList
 from etcd_pinwheel.server_stub.config import JwtSettings, PeerTlsSettings, TlsSettings
 from etcd_pinwheel.server_stub.tls import TlsError, client_port, peer_tls
 from tests.support.certificates import PEM_FORMS, sign
+from tests.support.plugins.skips import not_applicable
 from tests.support.server_stub.inprocess.revocations import revocation_list
 
 every_form = pytest.mark.parametrize("form", PEM_FORMS.values(), ids=PEM_FORMS)
@@ -46,6 +47,7 @@ def handshake(client, server):
     return accepting.getpeercert(binary_form=True)
 
 
+@not_applicable(not os.path.isdir("/dev/fd"), "without pipes, OpenSSL reads the key file itself")
 @every_form
 def test_client_and_peer_ports(tmp_path, authority, member, form):
     ca, cert, key = tmp_path / "ca.pem", member.certificate_file, member.key_file

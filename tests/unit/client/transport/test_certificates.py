@@ -7,15 +7,16 @@ import sys
 import tempfile
 import traceback
 from collections.abc import Callable
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from etcd_pinwheel import AsyncClient, Client, ConfigError, Endpoint, Tls
+from etcd_pinwheel.base.text import pem_files
 from etcd_pinwheel.client.transport.certificates import read_certificates
 from tests.support.certificates import PEM_FORMS, sign
 from tests.support.plugins.skips import not_applicable
@@ -118,14 +119,6 @@ def test_the_clients_key_password_serves_every_key_and_does_not_enable_tls(files
     assert [each.secure for each in client.config.endpoints] == [True, True, False]
 
 
-def test_decrypting_a_key_for_each_connection_skips_the_slow_rsa_check(files):
-    tls = Tls(cert=files / "mine.pem", key=encrypted_key(files, "PKCS8"), key_password="sésame")
-    load = serialization.load_pem_private_key
-    with patch.object(serialization, "load_pem_private_key", wraps=load) as spy:
-        read_certificates(tls).decrypted_key()
-    assert spy.call_args.kwargs == {"unsafe_skip_rsa_key_validation": True}
-
-
 def test_only_grpcio_needs_cryptography_for_an_encrypted_key(files, monkeypatch):
     tls = Tls(cert=files / "mine.pem", key=encrypted_key(files, "PKCS8"), key_password="sésame")
     monkeypatch.setitem(sys.modules, "cryptography.exceptions", None)
@@ -175,10 +168,6 @@ def test_every_failure_of_the_ssl_module_is_a_config_error(files, tmp_path, monk
     for roots in (tmp_path / "missing.pem", files / "empty.pem"):
         monkeypatch.setenv("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", str(roots))
         assert f"ROOTS_FILE_PATH: cannot load {roots}" in rejected()
-    monkeypatch.delattr(os, "memfd_create", raising=False)
-    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "nowhere"))
-    mine = {"ca": files / "authority.pem", "cert": files / "mine.pem", "key": files / "mine.key"}
-    assert "cert: cannot be loaded" in rejected(**mine)
 
 
 def test_a_damaged_key_is_not_shown(files: Path) -> None:
@@ -221,20 +210,60 @@ def test_each_read_sees_the_current_files(tmp_path: Path) -> None:
     assert read_certificates(tls) != before
 
 
-def test_no_key_stays_on_the_disk(
-    files: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Without memfd the temporary file is removed. Without a writable directory, no check runs."""
+@pytest.fixture
+def written(monkeypatch):
+    """The contents of the temporary files, on a Python without memory files."""
+    contents, original = [], pem_files._temporary_file
     monkeypatch.delattr(os, "memfd_create", raising=False)
-    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    fitting = Tls(cert=files / "mine.pem", key=files / "mine.key")
-    wrong = Tls(cert=files / "mine.pem", key=files / "other.key")
-    assert read_certificates(fitting).cert
+    monkeypatch.setattr(
+        pem_files, "_temporary_file", lambda data: contents.append(data) or original(data)
+    )
+    return contents
+
+
+def load(cert, key, password=None):
+    read = read_certificates(Tls(cert=cert, key=key, key_password=password))
+    read.load_key_pair(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+
+
+@not_applicable(not os.path.isdir("/dev/fd"), "pipes have no path")
+def test_key_text_goes_through_a_pipe(files, tmp_path, written):
+    cert, key, other = (files / name for name in ("mine.pem", "mine.key", "other.key"))
+    (tmp_path / "wide.key").write_bytes(PEM_FORMS["UTF-16"](key.read_bytes()))
+    load(cert, tmp_path / "wide.key")
+    load(cert.read_text(), key.read_text())
+    load(cert, encrypted_key(files, "PKCS8"), "sésame")
     with pytest.raises(ConfigError, match="does not match the certificate"):
-        read_certificates(wrong)
-    assert not list(tmp_path.iterdir())
-    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "nowhere"))
-    assert read_certificates(wrong).cert
+        load(cert, other.read_text())
+    with pytest.raises(ConfigError, match="cannot be decrypted; check key_password"):
+        load(cert, encrypted_key(files, "PKCS8"), "hunter2")
+    with pytest.raises(ConfigError, match="reorder the chain"):
+        load((files / "authority.pem").read_text() + cert.read_text(), key.read_text())
+    assert written == []
+
+
+def test_without_pipes_a_key_file_is_still_not_copied(files, tmp_path, written, monkeypatch):
+    """As on Windows."""
+    monkeypatch.setattr(pem_files, "pipe_file", lambda _: nullcontext())
+    cert, key, saved = files / "mine.pem", files / "mine.key", tmp_path / "saved.key"
+    for form in ("CRLF", "BOM", "comment in Latin-1"):
+        saved.write_bytes(PEM_FORMS[form](key.read_bytes() + cert.read_bytes()))
+        load(saved, saved)
+    saved.write_bytes(encrypted_key(files, "TraditionalOpenSSL"))
+    load(cert, saved, "sésame")
+    with pytest.raises(ConfigError, match="does not match the certificate"):
+        load(cert, files / "other.key")
+    saved.write_bytes(PEM_FORMS["UTF-16"](key.read_bytes()))
+    assert read_certificates(Tls(cert=cert, key=saved)).key == key.read_bytes()  # for grpcio
+    with pytest.raises(ConfigError, match=r"saved\.key; save it as ASCII"):
+        load(cert, saved)
+    assert b"PRIVATE KEY" not in b"".join(written)
+
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "read-only"))
+    load(cert, key)
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    load(cert, key.read_text())
+    assert list(tmp_path.iterdir()) == [saved]
 
 
 def test_renewed_files_are_used_by_the_next_connection(
