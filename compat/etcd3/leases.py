@@ -1,10 +1,13 @@
 """python-etcd3's ``Lease``."""
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
+from ...client.errors import EtcdError
 from ...client.sync import lease
 from ...protos.etcdserverpb import LeaseKeepAliveResponse, LeaseTimeToLiveResponse
+from .calls import call_with_timeouts, to_grpc_error
 
 
 class Lease:
@@ -21,6 +24,16 @@ class Lease:
         """Revoke the lease, which deletes its keys."""
         self.let_expire()
         self.etcd_client.revoke_lease(self.id)
+
+    def keep_alive(self) -> None:
+        """Renew the lease in the background until it is revoked or its client is closed."""
+        keep = partial(self.etcd_client.pinwheel.leases.keep_alive, self)
+        try:
+            self.kept = call_with_timeouts(
+                lambda timeout: keep(timeout=timeout).open(), self.etcd_client.timeout
+            )
+        except EtcdError as error:
+            raise to_grpc_error(error) from error
 
     def let_expire(self) -> None:
         """Stop renewing the lease in the background."""

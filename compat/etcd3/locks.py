@@ -6,26 +6,34 @@ The native ``Client.lock`` is a separate lock with a queue of keys.
 
 import math
 import os
-from contextlib import suppress
+import threading
+from contextlib import ExitStack, suppress
 from typing import Any, Self
 
+from ...base import environment
+from ...client.errors import ClaimLost
 from ...client.runtime.clock import monotonic
 from ...client.runtime.daemon import Timer
 from ...client.runtime.threads import wait_seconds
+from ...client.streams.renewal import LossReason
 from ...protos.etcdserverpb import LeaseKeepAliveResponse, WatchCreateRequest
 from .exceptions import RevisionCompactedError, WatchTimedOut
 from .leases import Lease
 from .transactions import Create, Delete, Get, Put, Value
+from .utils import to_bytes
 
 
 class Lock:
-    """A distributed lock that expires unless it is refreshed or kept alive.
+    """A distributed lock.
+
+    Inside ``with``, it is renewed in the background. After ``acquire``, it expires unless it is
+    refreshed or kept alive.
 
     Args:
         name: The lock's name. Its key is ``lock_prefix + name``.
         ttl: Seconds after which a held lock expires, unless it is renewed.
         etcd_client: The client to use.
-        keep_alive: Renew the lock in the background while it is held.
+        keep_alive: Also renew the lock in the background after ``acquire``.
     """
 
     lock_prefix = "/locks/"
@@ -43,8 +51,15 @@ class Lock:
         self.lease: Lease | None = None
         self.revision = 0
         """The revision at which the lock was last acquired, or seen held by another client."""
-        self._lease_options = {"keep_alive": True} if keep_alive else {}
-        """Empty by default, because a client subclass may override ``lease`` without options."""
+        self._keeps_alive = keep_alive
+        self._is_in_block = False
+        self._needs_release = False
+        """Whether the lock was acquired and not released since, so that it should be held."""
+        self._turns: dict[int, threading.Lock] = {}
+        """A mutex per process ID that admits one thread to a block. All threads write the same
+        ``uuid``, so one that has lost the lock would otherwise release that of the next."""
+        self._block = ExitStack()
+        """The cleanup of the running block."""
 
     def acquire(self, timeout: float | None = 10) -> bool:
         """Acquire the lock, waiting while another client holds it.
@@ -64,18 +79,22 @@ class Lock:
         return True
 
     def _try_acquire(self) -> bool:
-        lease = self.etcd_client.lease(self.ttl, **self._lease_options)
+        lease = self.etcd_client.lease(self.ttl)
         is_held = False
         try:
-            is_held, (result,) = self.etcd_client.transaction(
+            was_free, (result,) = self.etcd_client.transaction(
                 [Create(self.key) == 0], [Put(self.key, self.uuid, lease)], [Get(self.key)]
             )
+            if was_free and (self._keeps_alive or self._is_in_block):
+                lease.keep_alive()
+            is_held = was_free
         finally:
             if not is_held:  # also deletes the key if it was written but the response was lost
                 with suppress(Exception):  # if this fails, the lease expires
                     lease.revoke()
         if is_held:
             self.lease, self.revision = lease, result.response_put.header.revision
+            self._needs_release = True
         else:
             ((_, holder),) = result
             self.revision = holder.response_header.revision
@@ -100,6 +119,7 @@ class Lock:
         Returns:
             Whether this object held the lock.
         """
+        self._needs_release = False
         if self.lease is not None:
             self.lease.let_expire()
         was_held: bool
@@ -127,13 +147,34 @@ class Lock:
         return value == self.uuid
 
     def __enter__(self) -> Self:
-        """Wait for the lock without a time limit.
+        """Wait for the lock without a time limit, and renew it until the block ends.
 
         python-etcd3 gives up after 10 seconds and enters the block without the lock.
         """
-        while not self.acquire():
-            pass
+        turn = self._turns.setdefault(os.getpid(), environment.new_lock())
+        with ExitStack() as block:
+            block.enter_context(turn)
+            block.callback(setattr, self, "_is_in_block", False)
+            self._is_in_block = True
+            while not self.acquire():
+                pass
+            self._block = block.pop_all()
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.release()
+    def __exit__(self, kind: type[BaseException] | None = None, *_: object) -> None:
+        """Release the lock.
+
+        Raises:
+            ClaimLost: The lock was lost during the block, which raised nothing itself.
+        """
+        with self._block:
+            should_be_held = self._needs_release
+            was_lost = self.release() is False  # an override may return None
+            if should_be_held and was_lost and kind is None:
+                raise ClaimLost(to_bytes(self.key), self._loss_reason().value)
+
+    def _loss_reason(self) -> LossReason:
+        """Return why the lease was lost, or else that only the key was deleted."""
+        kept = self.lease.kept if self.lease else None
+        reason = kept.lost.reason if kept else None
+        return LossReason.DELETED if reason in (None, LossReason.CLOSED) else reason
