@@ -1,5 +1,7 @@
 """etcdctl's exit codes, and the errors that end a command."""
 
+import os
+import sys
 from typing import Final
 
 from ..base.text.escaping import escape_line
@@ -45,6 +47,11 @@ class ReaderGone(Exception):
 
     This is not an ``OSError``, because click would then exit immediately with an error code.
     """
+
+
+def discard_output() -> None:
+    """Connect standard output to the null device, so that the flush at exit cannot fail."""
+    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 class BadArguments(Failure):

@@ -3,8 +3,6 @@
 A subcommand's module is imported on first use, to keep startup fast.
 """
 
-import os
-import sys
 import warnings
 from collections.abc import Sequence
 from importlib import import_module
@@ -147,7 +145,7 @@ def _run(argv: Sequence[str], name: str) -> int:
         cause = abort.__cause__
         return cause.exit_code if isinstance(cause, Terminated) else exits.INTERRUPTED
     except exits.ReaderGone:
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # for the flush at exit
+        exits.discard_output()
         return 0
     except exits.Failure as failure:
         return _fail(str(failure), failure.exit_code)

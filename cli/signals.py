@@ -67,8 +67,13 @@ def interrupt_on_shutdown() -> AbstractContextManager[None]:
     return handling(dict.fromkeys(SHUTDOWN_SIGNALS, interrupt))
 
 
+def keeping_exit_codes() -> AbstractContextManager[None]:
+    """Undo an inherited ``SIG_IGN`` for SIGCHLD, with which every child seems to exit with 0."""
+    return handling({signal.SIGCHLD: signal.SIG_DFL} if hasattr(signal, "SIGCHLD") else {})
+
+
 @contextmanager
-def handling(handlers: Mapping[signal.Signals, Handler]) -> Iterator[None]:
+def handling(handlers: Mapping[signal.Signals, Handler | signal.Handlers]) -> Iterator[None]:
     """Install signal handlers for the block. Do nothing outside the main thread."""
     if threading.current_thread() is not threading.main_thread():
         yield

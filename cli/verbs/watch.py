@@ -23,6 +23,7 @@ from ..exits import (
     BadArguments,
     Failure,
     ReaderGone,
+    discard_output,
     error_message,
     file_error_message,
 )
@@ -32,6 +33,7 @@ from ..output import stderr
 from ..output.go_json import plain
 from ..output.quoting import quoted
 from ..session import Session, with_session
+from ..signals import keeping_exit_codes
 from ..watching import ResponseWatch
 from .watch_prompt import read_watches
 
@@ -60,19 +62,22 @@ def watch(
     Print each change to KEY, or to the keys from KEY up to RANGE_END, until Ctrl-C.
 
     A COMMAND runs once per event, with the variables ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
-    ETCD_WATCH_KEY and ETCD_WATCH_VALUE. The last three are quoted Go strings. The watch ends if the
-    command fails. If an event is too large for the environment (usually 128 KiB per variable on
-    Linux), the command is skipped with a warning.
+    ETCD_WATCH_KEY and ETCD_WATCH_VALUE. The last three are quoted Go strings. No event is skipped.
+    The watch ends with an error if the command fails, or if an event is too large for its
+    environment (usually 128 KiB per variable on Linux).
 
     \b
     Example:
       pinwheel watch --prefix conf/ -- printenv ETCD_WATCH_KEY
     """
     session.out.reject_table_format()
-    if interactive:
-        read_watches(partial(_start_in_background, session))
-    with _create_watch(session, **arguments) as changes:
-        _follow(session, changes, command or ())
+    if interactive and command:
+        raise BadArguments("with --interactive, put the command on each line: watch KEY -- COMMAND")
+    with keeping_exit_codes():
+        if interactive:
+            read_watches(partial(_start_in_background, session))
+        with _create_watch(session, **arguments) as changes:
+            _follow(session, changes, command or ())
     raise Failure("the watch ended", WATCH_ENDED)
 
 
@@ -148,10 +153,10 @@ def _follow(session: Session, changes: ResponseWatch, command: Sequence[str]) ->
     """Print a watch's events until it ends, and run the command for each event."""
     try:
         for response in changes.responses():
-            _show(session, response)
-            for event in response.events:
-                if command:
-                    _run_command(command, event, response.header.revision)
+            if command:
+                _show_and_run(session, response, command)
+            else:
+                _show(session, response)
     except ClientClosed:  # the interactive session has ended
         pass
     except Compacted as error:
@@ -194,11 +199,28 @@ def _show(session: Session, response: WatchResponse) -> None:
     session.out.reply(response, plain=as_json)
 
 
-def _run_command(command: Sequence[str], event: Event, revision: int) -> None:
-    """Run the command for an event, or warn and skip it if the event does not fit.
+def _show_and_run(session: Session, response: WatchResponse, command: Sequence[str]) -> None:
+    """Print a response, and run the command for each of its events."""
+    try:
+        _show(session, response)
+    except ReaderGone:  # other commands then exit with 0, but this one has work left
+        discard_output()
+        raise Failure(
+            f"standard output was closed, so {command[0]} no longer runs;"
+            " to ignore the output, redirect it to the null device"
+        ) from None
+    for event in response.events:
+        _run_command(command, event)
 
-    Running it without the value would be worse: a script would take the value to be empty.
+
+def _run_command(command: Sequence[str], event: Event) -> None:
+    """Run the command for an event, and raise Failure unless it succeeds.
+
+    The command never runs without the value, because a script would take the value to be empty.
     """
+    # etcdctl passes the header's revision. That is ahead while the watch catches up, so a script
+    # that resumed from it would skip changes.
+    revision = event.kv.mod_revision
     variables = {
         "ETCD_WATCH_REVISION": str(revision).encode(),
         "ETCD_WATCH_EVENT_TYPE": quoted(Event.EventType.Name(event.type)).encode(),
@@ -208,11 +230,10 @@ def _run_command(command: Sequence[str], event: Event, revision: int) -> None:
     try:
         process = start_command(command, variables, key=event.kv.key, stdin=subprocess.DEVNULL)
     except EnvironmentRejected as error:
-        stderr.warning(
-            f"{error}. Skipped the event at revision {event.kv.mod_revision}; the watch continues."
-            " To handle such events, read the output of 'watch -w json'."
-        )
-        return
+        raise Failure(
+            f"{error}. The watch ended at revision {revision}. To handle such events, read the"
+            f" output of 'watch -w json --rev={revision}' instead of giving a command."
+        ) from None
     with process:
         try:
             exit_code = wait_for_exit(process)

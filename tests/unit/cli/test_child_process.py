@@ -49,21 +49,40 @@ def test_nul_bytes():
         start_command((*PYTHON, "\0"), {}, key=b"k", stdin=None)
 
 
-def test_watch_skips_what_does_not_fit(pinwheel, etcd_member, small_limit, monkeypatch):
-    monkeypatch.setenv("ETCD_WATCH_VALUE", "stale")
-    with Client(etcd_member.endpoint) as etcd:
-        etcd.put(f"c/{UNTRUSTED}", b"\0" * 25)  # too large only after quoting
-        etcd.put("c/" + "k" * 1000, "a")
-        etcd.put("c/small", b"\0\xff")
+@pytest.mark.parametrize(
+    ("key", "value", "complaint"),
+    [
+        (f"c/{UNTRUSTED}", b"\0" * 25, "ETCD_WATCH_VALUE needs 120 bytes"),  # only after quoting
+        ("c/" + "k" * 1000, "a", 'kkk"...: ETCD_WATCH_KEY needs 1,020 bytes'),
+    ],
+    ids=["value", "key"],
+)
+def test_watch_ends_at_an_event_that_does_not_fit(
+    pinwheel, etcd_client, small_limit, key, value, complaint
+):
+    etcd_client.put(key, value)
+    etcd_client.put("c/small", "a")
     ended = pinwheel("watch", "--rev=1", "--prefix", "c/", "--hex", "--", *PYTHON, PRINT_VALUE)
-    assert [line for line in ended.out.splitlines() if "got" in line] == [r'got "\x00\xff"']
+    assert (ended.code, "got" in ended.out) == (1, False)
     assert_safe(ended.err)
-    value, key, end = ended.err.splitlines()
-    assert 'for key "c/x\\x1b' in value
-    assert "ETCD_WATCH_VALUE needs 120 bytes, and the limit for one" in value
-    assert "is 100. Skipped the event at revision 2;" in value
-    assert 'kkk"...: ETCD_WATCH_KEY needs 1,020 bytes' in key
-    assert end.endswith("exited with code 7")
+    assert complaint in ended.err
+    assert "is 100. The watch ended at revision 2." in ended.err
+
+
+def test_watch_passes_the_revision_of_the_event(pinwheel, etcd_client, monkeypatch):
+    """A script that resumed from the store's later revision would skip the second put."""
+    monkeypatch.setenv("ETCD_WATCH_VALUE", "stale")
+    etcd_client.put("a", b"\0\xff")
+    etcd_client.put("a", "later")
+    script = f"import os; print('at', os.environ['ETCD_WATCH_REVISION']); {PRINT_VALUE}"
+    ended = pinwheel("watch", "--rev=1", "a", "--hex", "--", *PYTHON, script)
+    assert ended.out.splitlines()[-2:] == ["at 2", r'got "\x00\xff"']
+    assert ended.err.endswith("exited with code 7\n")
+
+
+def test_watch_rejects_a_command_that_it_would_never_run(pinwheel, piped):
+    ended = pinwheel("watch", "--interactive", "--", *PYTHON, "")
+    assert (ended.code, "put the command on each line" in ended.err) == (128, True)
 
 
 @pytest.mark.parametrize("verb", ["lock", "once"])
@@ -90,9 +109,10 @@ class Script(io.BufferedReader):
 def test_interactive_watches_report_their_commands(pinwheel, small_limit, monkeypatch, tmp_path):
     pinwheel("put", "a", "x" * 100)
     pinwheel("put", "a", "small")
-    lines = f"watch a --rev=1 -- '{tmp_path}/missing'\nwatch a --rev=3 -- \"a\\x00\"\n"
+    lines = f"watch a --rev=1 -- large\nwatch a --rev=3 -- '{tmp_path}/missing'\n"
+    lines += 'watch a --rev=3 -- "a\\x00"\n'
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(Script(io.BytesIO(lines.encode()))))
     ended = pinwheel("watch", "-i")
-    assert "Skipped the event at revision 2" in ended.err
+    assert "The watch ended at revision 2" in ended.err
     assert "missing: No such file or directory\n" in ended.err
     assert "cannot contain a NUL byte\n" in ended.err
