@@ -34,17 +34,21 @@ _MAX_SHOWN_PROCESSES: Final = 10
 class Run:
     """A command that must not outlive its lock.
 
-    ``on_signal`` and ``on_lost`` only queue their event, so they are safe in a signal handler, on
+    ``on_signal`` and ``on_lost`` only record their event, so they are safe in a signal handler, on
     another thread and before ``start``.
 
+    Args:
+        ttl_seconds: The lock's TTL.
+        may_survive_ctrl_c: Whether a command that exits with 0 after Ctrl-C has succeeded, so that
+            its remaining processes keep running.
+
     Attributes:
-        was_signaled: A signal other than SIGINT asked us to stop.
-        was_cut_short: Part of the work may have been killed, even if the command exits with 0.
+        first_signal: The first signal that we received, or None.
     """
 
-    def __init__(self, ttl_seconds: float) -> None:
-        self.was_signaled = False
-        self.was_cut_short = False
+    def __init__(self, ttl_seconds: float, *, may_survive_ctrl_c: bool) -> None:
+        self.first_signal: int | None = None
+        self._may_survive_ctrl_c = may_survive_ctrl_c
         self._ttl_seconds = ttl_seconds
         self._events: SimpleQueue[int | Literal["lost", "exited"]] = SimpleQueue()
         self._return_code: int | None = None
@@ -59,6 +63,7 @@ class Run:
 
     def on_signal(self, number: int, _frame: object = None) -> None:
         """Stop the tree. Leave SIGINT to the command, which also gets it from the terminal."""
+        self.first_signal = self.first_signal or number
         self._events.put(number)
 
     def on_lost(self) -> None:
@@ -79,7 +84,8 @@ class Run:
             while (code := self._return_code) is None:
                 self._step(self._poll_seconds)
             self._step(0)  # a signal that ended the command may still be queued
-            was_interrupted = code != 0 and self._at_ctrl_c & self._members
+            has_failed = code != 0 or not self._may_survive_ctrl_c
+            was_interrupted = has_failed and self._at_ctrl_c & self._members
             if self._order is not None or code < 0 or was_interrupted:
                 self._stop_leftovers()
         except BaseException:
@@ -106,7 +112,6 @@ class Run:
             max(_POLL_SECONDS, cost_seconds / _MAX_POLL_LOAD), _MAX_POLL_SECONDS
         )
         if now >= self._kill_at:
-            self.was_cut_short |= bool(self._members)
             self._tree.kill()
         elif self._order is not None:
             has_exited = self._return_code is not None
@@ -124,12 +129,8 @@ class Run:
             self._kill_at = 0.0
         elif event == signal.SIGINT:
             self._at_ctrl_c = set(self._tree.members())
-        else:
-            self.was_signaled = True
-            # A terminal also sends SIGHUP and SIGQUIT to the tree, so the work may be dead.
-            self.was_cut_short |= event != signal.SIGTERM
-            if self._order is None or event == signal.SIGTERM:
-                self._stop_command()
+        elif self._order is None or event == signal.SIGTERM:
+            self._stop_command()
 
     def _stop_command(self) -> StopOrder:
         """Send SIGTERM to the command, and return the order in which the others get it."""
@@ -143,7 +144,6 @@ class Run:
 
     def _terminate(self, descendants: set[Member]) -> None:
         if descendants:
-            self.was_cut_short |= any(not each.ignores(signal.SIGTERM) for each in descendants)
             self._tree.terminate(descendants)
 
     def _stop_leftovers(self) -> None:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple, TypeAlias
 
+from ...client.errors import ClaimLost
 from ...client.keys import text_of
 from ...client.platforms import exit_code_of
 from ...client.streams.renewal import LossReason
@@ -14,7 +15,7 @@ from ...client.sync.lock import Leadership, Lock
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpcs import KV_RANGE
 from ..child_process import start_with
-from ..exits import Failure
+from ..exits import ERROR, Failure
 from ..flags import is_etcdctl
 from ..output import stderr
 from ..process_tree.run import Run
@@ -25,33 +26,47 @@ Held: TypeAlias = Lock | Leadership
 
 
 class Outcome(NamedTuple):
-    """The end of a command. ``Run`` describes the flags."""
+    """The end of a command. One that was told to stop may exit with 0 and leave work undone."""
 
     exit_code: int
     """128 + N for signal N."""
-    was_signaled: bool
-    was_cut_short: bool
+    first_signal: int | None
+    """The first signal that ``pinwheel`` received while the command ran."""
+    loss: LossReason | None
+    """Why the lock was lost, if it was before the command's processes had exited."""
 
 
-def hold(session: Session, entry: Held, work: Callable[[Held], int] | None = None) -> int:
+def hold(session: Session, entry: Held, work: Callable[[Held], Outcome] | None = None) -> int:
     """Acquire a lock or leadership, and hold it until a signal or the end of ``work``.
 
     Returns the exit code. A signal is the normal way to release, so it counts as an error only
     while the command is still waiting to acquire.
+
+    Raises:
+        Failure: The claim was lost. The exit code is that of ``work``, unless that is 0.
     """
-    code = None
+    outcome = None  # set inside the block, so that a signal during the release cannot hide it
     try:
         with terminable(), entry:
-            code = 0
-            if work is None:
-                show(session, entry.key)
-                entry.lost.wait()
-                raise Failure(f"{text_of(entry.key)} was lost: {entry.lost.reason}")
-            code = work(entry)  # a signal during the release must not hide it
+            outcome = work(entry) if work else _wait_for_signal(session, entry)
     except KeyboardInterrupt:
-        if code is None:
+        if outcome is None:
             raise
-    return code
+    except ClaimLost as lost:  # the release has found the key gone
+        if outcome is None:
+            raise
+        outcome = outcome._replace(loss=outcome.loss or LossReason(lost.reason))
+    if outcome.loss:
+        raise Failure(f"{text_of(entry.key)} was lost: {outcome.loss}", outcome.exit_code or ERROR)
+    return outcome.exit_code
+
+
+def _wait_for_signal(session: Session, entry: Held) -> Outcome:
+    """Print the claim's key, and wait for a signal or the loss of the claim."""
+    with suppress(KeyboardInterrupt):  # an exception would skip the release's check for a loss
+        show(session, entry.key)
+        entry.lost.wait()
+    return Outcome(0, first_signal=None, loss=entry.lost.reason)
 
 
 def show(session: Session, key: bytes) -> None:
@@ -59,11 +74,10 @@ def show(session: Session, key: bytes) -> None:
     session.out.reply(session.etcd.call(KV_RANGE, RangeRequest(key=key)))
 
 
-def run_command(command: Sequence[str], lock: Held, ttl_seconds: int) -> Outcome:
+def run_command(command: Sequence[str], lock: Held, run: Run) -> Outcome:
     """Run a command while the lock is held, and return when the lock can be released."""
     variables = {"ETCD_LOCK_KEY": lock.key, "ETCD_LOCK_REV": str(lock.fence).encode()}
     stdin = subprocess.DEVNULL if is_etcdctl() else None
-    run = Run(ttl_seconds)
 
     def on_lost(reason: LossReason) -> None:
         run.on_lost()  # first, because writing can block
@@ -75,4 +89,4 @@ def run_command(command: Sequence[str], lock: Held, ttl_seconds: int) -> Outcome
         start_with(partial(run.start, stdin=stdin), command, variables, key=lock.key)
         lock.lost.add_callback(on_lost)
         code = exit_code_of(run.wait())
-    return Outcome(code, was_signaled=run.was_signaled, was_cut_short=run.was_cut_short)
+    return Outcome(code, run.first_signal, lock.lost.reason)

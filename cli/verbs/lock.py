@@ -5,6 +5,7 @@ import click
 from ...client.keys import bytes_of
 from ..exits import BadArguments
 from ..flags import INT64, VerbWithCommand
+from ..process_tree.run import Run
 from ..session import Session, with_session
 from .holding import hold, run_command
 
@@ -32,6 +33,7 @@ def lock(session: Session, words: tuple[str, ...], ttl: int, command: tuple[str,
 
     SIGTERM, SIGHUP and SIGQUIT stop the command and then its remaining processes, and the lock is
     held until all have exited. If the lock is lost, all receive SIGTERM, and SIGKILL one TTL later.
+    A lost lock is an error, even if the command exits with 0.
 
     \b
     Example:
@@ -45,4 +47,5 @@ def lock(session: Session, words: tuple[str, ...], ttl: int, command: tuple[str,
     entry = session.etcd.lock(bytes_of(name), ttl=ttl, value=b"")
     if not program:
         return hold(session, entry)
-    return hold(session, entry, lambda held: run_command(program, held, ttl).exit_code)
+    run = Run(ttl, may_survive_ctrl_c=True)
+    return hold(session, entry, lambda held: run_command(program, held, run))

@@ -1,5 +1,6 @@
 """The ``once`` command, which runs a command once per period across machines."""
 
+import signal
 import sys
 from typing import cast
 
@@ -11,16 +12,17 @@ from ...client.keys import bytes_of
 from ...client.recipes.lock_queue import prefix_of
 from ...client.recipes.periods import KINDS, Every
 from ...client.sync.lock import Leadership
-from ..exits import TERMINATED, BadArguments, Failure, error_message
+from ..exits import INTERRUPTED, TERMINATED, BadArguments, Failure, error_message
 from ..flags import INT64, VerbWithCommand
 from ..output import stderr
+from ..process_tree.run import Run
 from ..session import Session, with_session
 from ..signals import Terminated, terminable
-from .holding import run_command
+from .holding import Outcome, run_command
 
 
 class _CommandFailed(Failure):
-    """A nonzero exit of the command, which is expected to print its own error."""
+    """An unfinished run of the command, which is expected to print its own error."""
 
 
 @click.command(cls=VerbWithCommand)
@@ -62,7 +64,7 @@ def once(
     dies, the next machine runs it, so make it idempotent.
 
     Signals and a lost lock stop all of the command's processes, as they do for the lock
-    command. A run whose child processes were stopped does not count as a success.
+    command. Such a run does not count as a success, even if COMMAND exits with 0.
 
     \b
     Example, in the crontab of each machine:
@@ -75,10 +77,10 @@ def once(
     ttl = max(ttl, 1)
 
     def work(leadership: Leadership) -> None:
-        outcome = run_command(program, leadership, ttl)
-        if code := outcome.exit_code or (TERMINATED if outcome.was_cut_short else 0):
-            if outcome.was_signaled and leadership.lost:
-                raise Terminated  # after any other error, once() would campaign again
+        outcome = run_command(program, leadership, Run(ttl, may_survive_ctrl_c=False))
+        if outcome.first_signal and outcome.loss:
+            raise Terminated  # after any other error, once() would campaign again
+        if code := _exit_code(outcome):
             raise _CommandFailed(f"{program[0]} failed", code)
 
     _warn_if_unavailable(session, name)
@@ -96,6 +98,15 @@ def once(
     if not ran_here and sys.stderr.isatty():
         stderr.notice(f"Skipped: {name} already ran for {period or f'this {every}'}.")
     return 0
+
+
+def _exit_code(outcome: Outcome) -> int:
+    """Return 0 only if the job is done. A command that was told to stop may exit with 0 anyway."""
+    if outcome.exit_code:
+        return outcome.exit_code
+    if outcome.first_signal == signal.SIGINT:
+        return INTERRUPTED
+    return TERMINATED if outcome.first_signal or outcome.loss else 0
 
 
 def _warn_if_unavailable(session: Session, name: str) -> None:

@@ -17,6 +17,7 @@ pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 needs_supervisor = not_applicable(sys.platform != "linux", "only Linux has child subreapers")
 
 BACKUP = 'sh -c "$work" child; touch continued'
+GRACEFUL = "trap 'exit 0' TERM; : > started; read _ < gate"
 STUBBORN = """sh -c "trap '' TERM; $work" child; exit"""
 FORKER = """
 for i in $(seq 200); do
@@ -267,22 +268,39 @@ def test_nohup_protects_pinwheel_and_its_command(scripts):
 
 @pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize(
-    ("script", "number", "is_done"),
-    [
-        ("trap 'exit 0' TERM; sh -c \"$work\" child & wait", SIGTERM, False),
-        ("trap 'exit 0' TERM; echo $$ > child.pid; read _ < gate", SIGTERM, True),
-        ("trap 'exit 0' TERM; echo $$ > child.pid; read _ < gate", SIGHUP, False),
-    ],
-    ids=["killed-child", "graceful-exit", "hangup"],
+    ("kill", "number"),
+    [(os.kill, SIGTERM), (os.killpg, SIGTERM), (os.kill, SIGHUP)],
+    ids=["sigterm", "group", "hangup"],
 )
-def test_once_records_only_a_run_that_was_not_cut_short(scripts, pinwheel, script, number, is_done):
-    holder = scripts.start(script, verb="once")
-    scripts.process("child")
-    holder.send_signal(number)
-    assert scripts.finish(holder) == (0 if is_done else 128 + SIGTERM)
-    assert pinwheel("once", "--period=today", "job", "echo", "ran").out == (
-        "" if is_done else "ran\n"
-    )
+def test_once_does_not_record_a_signaled_run_that_exits_with_0(scripts, pinwheel, kill, number):
+    holder = scripts.start(GRACEFUL, verb="once")
+    scripts.wait_for("started")
+    kill(holder.pid, number)
+    assert scripts.finish(holder) == 128 + SIGTERM
+    assert pinwheel("once", "--period=today", "job", "echo", "ran").out == "ran\n"
+
+
+def test_once_stops_the_rest_of_a_run_that_exits_with_0_after_ctrl_c(scripts, pinwheel):
+    holder = scripts.start("""trap 'exit 0' INT; sh -c "$work" child & wait""", verb="once")
+    child = scripts.process("child")
+    os.killpg(holder.pid, SIGINT)
+    assert scripts.finish(holder, child) == -SIGINT
+    assert pinwheel("once", "--period=today", "job", "echo", "ran").out == "ran\n"
+
+
+def test_once_repeats_a_run_that_exits_with_0_after_a_lost_lock(scripts):
+    holder = scripts.start(f"test -e started && exit 7; {GRACEFUL}", verb="once")
+    scripts.wait_for("started")
+    scripts.lose_lock()
+    assert scripts.finish(holder) == 7
+
+
+def test_lock_fails_if_its_command_exits_with_0_after_a_lost_lock(scripts):
+    holder = scripts.start(GRACEFUL)
+    scripts.wait_for("started")
+    scripts.lose_lock()
+    assert scripts.finish(holder) == 1
+    assert holder.stderr.readlines()[-1].startswith(b"Error: job/")
 
 
 def test_once_does_not_restart_after_sigterm_and_a_lost_lock(scripts):
