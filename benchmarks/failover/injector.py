@@ -8,6 +8,8 @@ from typing import Final
 
 from ...base import environment
 from ...client.errors import EtcdError
+from ...protos.etcdserverpb import DefragmentRequest
+from ...protos.rpcs import MAINTENANCE_DEFRAGMENT
 from ...server_stub.faults import (
     ALL,
     FOLLOWER,
@@ -192,8 +194,9 @@ class Injector:
                     await etcd.maintenance.move_leader(
                         testbed.ids[member], endpoint=leader, timeout=TRANSFER_SECONDS
                     )
-                else:
-                    await etcd.maintenance.defragment(testbed.members[member].endpoint)
+                else:  # like etcdctl, which defragments the leader without moving it
+                    at, request = testbed.members[member].endpoint, DefragmentRequest()
+                    await etcd.call(MAINTENANCE_DEFRAGMENT, request, endpoint=at, timeout=60)
         except EtcdError as error:
             return f"the request failed with {type(error).__name__}"
         return ""

@@ -2,11 +2,15 @@
 
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 import click
 
 from ...base.text.go_syntax import duration_text
+from ...client.errors import EtcdError
+from ...client.operations.stepping_down import is_leader
+from ...client.sync.client import Client
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..exits import ERROR
@@ -36,8 +40,8 @@ def defrag(session: Session, words: tuple[str, ...], cluster: bool, data_dir: st
     Members are defragmented one at a time, because a member serves no requests until it is done.
     --command-timeout applies to each member and defaults to 60s.
 
-    A long pause of the leader can lose short leases, so run move-leader before you defragment that
-    member. --cluster does not move the leader.
+    The leader comes last, and first hands leadership to another voter, so that leases are still
+    renewed in the meantime.
     """
     if data_dir is not None:
         before, after = defragment(Path(data_dir))
@@ -65,8 +69,17 @@ def defragment_members(
     def defragment_member(endpoint: str) -> float:
         on_start(endpoint)
         started = time.perf_counter()
-        request = pb.DefragmentRequest()
-        members.etcd.call(rpcs.MAINTENANCE_DEFRAGMENT, request, endpoint=endpoint, timeout=timeout)
+        members.etcd.maintenance.defragment(endpoint, timeout=timeout)
         return time.perf_counter() - started
 
+    if len(members.endpoints) > 1:
+        # With the leader last, leadership moves only once
+        members.endpoints.sort(key=partial(_leads, members.etcd))
     yield from members.call_sequentially(defragment_member, "defragment etcd member")
+
+
+def _leads(etcd: Client, endpoint: str) -> bool:
+    try:
+        return is_leader(etcd.call(rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), endpoint=endpoint))
+    except EtcdError:
+        return False  # the member's own turn reports the error

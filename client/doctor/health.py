@@ -192,7 +192,7 @@ def _space(seen: Observations) -> Iterator[Finding]:
             yield warning(
                 "The database of {name} is {size} MiB, but only {used} MiB is in use.",
                 "The unused space also counts toward the quota.",
-                "Defragment it: pinwheel defrag, one member at a time. Move the leader away first.",
+                "Defragment it: pinwheel defrag --cluster.",
                 name=each.name,
                 size=size // MIB,
                 used=used // MIB,

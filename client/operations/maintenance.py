@@ -23,6 +23,7 @@ from ..interceptors.caller import Caller
 from ..results import Header
 from ..runtime.flow import Flow
 from .members import MemberLike, id_of
+from .stepping_down import step_down
 
 MAX_LEADER_TRIES: Final = 40
 """Behind a proxy or a load balancer, only chance leads to the leader. A random choice among five
@@ -167,8 +168,11 @@ def hash_kv(
 
 
 def defragment(caller: Caller, endpoint: str, *, timeout: Duration = 60.0) -> Flow[None]:
-    """Defragment a member's store."""
-    yield from caller.at(endpoint, rpcs.MAINTENANCE_DEFRAGMENT, pb.DefragmentRequest(), timeout)
+    """Defragment a member's store, once that member is not the leader."""
+    deadline = caller.deadline(timeout)
+    yield from step_down(caller, endpoint, deadline)
+    request = pb.DefragmentRequest()
+    yield from caller.at(endpoint, rpcs.MAINTENANCE_DEFRAGMENT, request, caller.left(deadline))
 
 
 def alarms(caller: Caller, *, timeout: Duration | None = None) -> Flow[tuple[Alarm, ...]]:

@@ -10,12 +10,19 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any, Final
 
+from ...client.channel.endpoint_view import usability
 from ...client.errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound, TimedOut
 from ...client.interceptors.caller import Caller
 from ...client.runtime.flow import Flow, Metadata
 from ...client.sync.client import Client
 from ...protos import rpcs
-from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse, SnapshotResponse
+from ...protos.etcdserverpb import (
+    DefragmentResponse,
+    LeaseKeepAliveRequest,
+    LeaseKeepAliveResponse,
+    SnapshotResponse,
+    StatusRequest,
+)
 from ...protos.rpc import Rpc
 lazy from .rpc_error import RpcError
 
@@ -29,7 +36,7 @@ DEFAULT_TIMEOUT_SECONDS: Final = 60.0
 """Timeout of a call that has none, so that its retries end."""
 
 _NEEDS_GRPC_STUB: Final = "requires a grpcio stub, such as etcdrpc.KVStub(client.channel)"
-_SLOW_RPCS: Final = frozenset({rpcs.KV_COMPACT, rpcs.MAINTENANCE_DEFRAGMENT, rpcs.MAINTENANCE_HASH})
+_SLOW_RPCS: Final = frozenset({rpcs.KV_COMPACT, rpcs.MAINTENANCE_HASH})
 """RPCs whose duration grows with the store. They have no default timeout."""
 
 
@@ -84,6 +91,8 @@ class StubClient(Client):
             invoke = self._renew
         elif rpc is rpcs.MAINTENANCE_SNAPSHOT:
             invoke = self._snapshot
+        elif rpc is rpcs.MAINTENANCE_DEFRAGMENT:
+            invoke = self._defragment
         elif rpc.server_streaming:
             raise AttributeError(f"{rpc.name} {_NEEDS_GRPC_STUB}")
         else:
@@ -120,6 +129,13 @@ class StubClient(Client):
             except EtcdError as error:
                 raise to_grpc_error(error) from error
             yield LeaseKeepAliveResponse(ID=request.ID, TTL=ttl)
+
+    def _defragment(self, request: object, timeout: float | None) -> DefragmentResponse:
+        """Defragment the healthiest endpoint's member, which first hands over if it leads."""
+        self._send(rpcs.MAINTENANCE_STATUS, StatusRequest(), timeout)  # waits for a member
+        url = max(self.endpoints.values(), key=usability).url
+        self.maintenance.defragment(url, timeout=math.inf if timeout is None else timeout)
+        return DefragmentResponse()
 
     def _snapshot(self, request: object, timeout: float | None) -> Iterator[SnapshotResponse]:
         try:

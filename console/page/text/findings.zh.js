@@ -119,8 +119,7 @@ export default {
   'The database of {name} is {size} MiB, but only {used} MiB is in use.':
     '{name} 的数据库大小为 {size} MiB，但实际只使用了 {used} MiB。',
   'The unused space also counts toward the quota.': '未使用的空间也计入配额。',
-  'Defragment it: pinwheel defrag, one member at a time. Move the leader away first.':
-    '请逐个成员进行碎片整理：pinwheel defrag。整理领导者之前，请先转移领导权。',
+  'Defragment it: pinwheel defrag --cluster.': '请进行碎片整理：pinwheel defrag --cluster。',
   '{name} is {entries:,} log entries behind.': '{name} 落后 {entries} 条日志。',
   'Its disk or network is too slow, or it was down and is catching up.':
     '它的磁盘或网络太慢，或者它刚刚恢复，正在追赶。',

@@ -81,7 +81,7 @@ class Plan:
     compaction: Literal["pending", "done", "skipped"]
     compacted_revision: int
     defragmentations: Sequence[Defragmentation]
-    """Followers first and the leader last, which avoids repeated elections."""
+    """Followers first and the leader last, so that leadership moves only once."""
     has_alarm: bool
     is_disarmed: bool
     disarm_blocker: Sentence
@@ -219,7 +219,13 @@ def _commands(ordered: Sequence[MemberState], *, has_alarm: bool) -> Iterator[st
     if not voters:
         return
     yield etcdctl(voters[-1], timeout, "compact", "--physical", str(latest_revision(ordered)))
+    followers = [each for each in voters if each.is_up and each.role != "leads"]
     for each in voters:
+        if (
+            each.role == "leads" and followers
+        ):  # etcdctl does not move the leader itself
+            successor = min(followers, key=lambda other: (other.status is None, other.is_lagging))
+            yield etcdctl(each, "move-leader", f"{successor.id:x}")
         yield etcdctl(each, timeout, "defrag")
     if has_alarm:
         yield etcdctl(voters[-1], "alarm", "disarm")

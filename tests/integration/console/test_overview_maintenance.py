@@ -62,6 +62,10 @@ def test_the_order_and_the_quorum_check_are_enforced():
         accepted = act(console, "defragment", member=second.name, risk="quorum", word="shop")
         assert accepted == ["did-defragment", second.name]
 
+        accepted = act(console, "defragment", member=leader.name, risk="quorum", word="shop")
+        assert accepted == ["did-defragment", leader.name]
+        assert cluster.wait_for_leader() is second
+
 
 def test_a_corrupt_alarm_is_never_disarmed():
     with (

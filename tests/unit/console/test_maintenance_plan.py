@@ -124,9 +124,15 @@ def test_the_commands_follow_the_same_order():
     assert plan(cluster("Lfdl"), NOSPACE, Progress()).commands == [
         f"etcdctl --endpoints=http://10.0.0.1:2379 {timeout} compact --physical 7",
         f"etcdctl --endpoints=http://10.0.0.2:2379 {timeout} defrag",
+        "etcdctl --endpoints=http://10.0.0.1:2379 move-leader 2",
         f"etcdctl --endpoints=http://10.0.0.1:2379 {timeout} defrag",
         "etcdctl --endpoints=http://10.0.0.1:2379 alarm disarm",
     ]
+
+
+@pytest.mark.parametrize("members", ["Lbf", "Lpf", "Luf"])
+def test_the_commands_move_the_leader_to_the_healthiest_follower(members):
+    assert plan(cluster(members), (), Progress()).commands[-2].endswith(" move-leader 3")
 
 
 def test_the_commands_quote_advertised_urls_and_disarm_only_under_an_alarm():

@@ -87,7 +87,8 @@ const DefragmentDialog = ({ member, is_leader: isLeader, risk, word, send, close
   html`<${Confirm} title=${t('overview.defragment-title', member)} action=${t(risk ? 'overview.defragment-anyway' : 'overview.step-defragment')}
       word=${risk ? word : ''} close=${close} yes=${(typed) => send('defragment', { member, risk, word: typed })}>
     <p>${t('overview.defragment-warning', member)}</p>
-    ${risk ? html`<p class="is-bad">${t(`overview.risk-${risk}`, member)}</p>` : isLeader && html`<p>${t('overview.defragment-leader')}</p>`}
+    ${isLeader && risk !== 'only-voter' && html`<p>${t('overview.defragment-leader')}</p>`}
+    ${risk && html`<p class="is-bad">${t(`overview.risk-${risk}`, member)}</p>`}
   <//>`;
 
 const DisarmDialog = ({ warnings, send, close }) =>

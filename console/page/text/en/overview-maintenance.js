@@ -57,7 +57,7 @@ export default {
   'overview.defragment-warning': (name) =>
     `${name} serves no reads or writes until it finishes, which can take minutes for a large database.`,
   'overview.defragment-leader':
-    'This member is the leader, so a long pause can delay writes and lose short leases. Move the leader first if you can.',
+    'This member is the leader. It first hands leadership to another voter, so that leases are still renewed.',
   'overview.defragment-anyway': 'Defragment anyway',
   'overview.risk-only-voter': (name) => `${name} is the only voter, so the whole cluster is unavailable meanwhile.`,
   'overview.risk-quorum': (name) =>

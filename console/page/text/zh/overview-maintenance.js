@@ -50,7 +50,7 @@ export default {
   'overview.defragment-state-unreachable': '已跳过：不可达',
   'overview.defragment-title': (name) => `要对 ${name} 进行碎片整理吗？`,
   'overview.defragment-warning': (name) => `完成之前 ${name} 不会处理任何读写请求。数据库较大时可能需要几分钟。`,
-  'overview.defragment-leader': '该成员是领导者，长时间停顿会延迟写入并使短租约过期。请尽量先转移领导者。',
+  'overview.defragment-leader': '该成员是领导者。它会先将领导权转移给另一个投票成员，使租约可以继续续期。',
   'overview.defragment-anyway': '仍要整理',
   'overview.risk-only-voter': (name) => `${name} 是唯一的投票成员，在此期间整个集群都不可用。`,
   'overview.risk-quorum': (name) =>

@@ -13,6 +13,8 @@ from uuid import uuid4
 import pytest
 
 from etcd_pinwheel import CallError, NoLeader, NotSent, OutcomeUnknown
+from etcd_pinwheel.protos.etcdserverpb import DefragmentRequest
+from etcd_pinwheel.protos.rpcs import MAINTENANCE_DEFRAGMENT
 from etcd_pinwheel.server_stub.faults import LEADER
 from etcd_pinwheel.server_stub.local.member_faults import LocalFaults
 from tests.support.faults.kinds import BLACK_HOLE, FAULTS
@@ -145,7 +147,7 @@ def test_a_rolling_defragmentation_fails_no_call(cluster, connect):
     client = warm_client(connect, cluster.endpoints)
     with load(client) as errors:
         for member in cluster:
-            client.maintenance.defragment(member.endpoint)
+            client.call(MAINTENANCE_DEFRAGMENT, DefragmentRequest(), endpoint=member.endpoint)
     assert errors == {}
 
 

@@ -5,6 +5,8 @@ import asyncio
 import pytest
 
 from etcd_pinwheel import LearnerCannotServe, NoLeader, NotSent, OutcomeUnknown, version
+from etcd_pinwheel.protos.etcdserverpb import DefragmentRequest
+from etcd_pinwheel.protos.rpcs import MAINTENANCE_DEFRAGMENT
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,
@@ -63,7 +65,7 @@ async def test_a_rolling_defragmentation_fails_no_call(cluster, connect, policy)
     client = connect(balancer=policy)
     async with Load(client, interval_seconds=0.002) as load:
         for member in cluster:
-            await client.maintenance.defragment(member.endpoint)
+            await client.call(MAINTENANCE_DEFRAGMENT, DefragmentRequest(), endpoint=member.endpoint)
             await load.progress()
     assert load.errors == {}
 
