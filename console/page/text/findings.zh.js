@@ -24,6 +24,8 @@ export default {
   '{name} responds, but logging in failed.': '{name} 有响应，但登录失败。',
   'It is a learner. Add a running voter to the endpoints.': '它是 learner。请将运行中的投票成员加入端点列表。',
   "Check the proxy setting and the proxy's log.": '请检查 proxy 设置和代理的日志。',
+  "A proxy in front of etcd denies this client's reads. Check its access rules.":
+    'etcd 前面的代理拒绝了此客户端的读请求。请检查代理的访问规则。',
   '{reason}': '{reason}',
   '{name} cannot be used: the server requires TLS.': '无法使用 {name}：服务端要求使用 TLS。',
   'Use https://{name}.': '请使用 https://{name}。',
