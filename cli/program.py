@@ -5,6 +5,7 @@ A subcommand's module is imported on first use, to keep startup fast.
 
 import warnings
 from collections.abc import Sequence
+from contextlib import suppress
 from importlib import import_module
 from pathlib import PurePath
 from typing import Any, Final
@@ -162,7 +163,8 @@ def _exit_code(result: Any) -> int:
 
 
 def _fail(message: str, exit_code: int) -> int:
-    stderr.error(message)
+    with suppress(OSError):  # the terminal has hung up, or the reader has gone
+        stderr.error(message)
     return exit_code
 
 
