@@ -5,10 +5,11 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from itertools import takewhile
 from threading import Thread, current_thread
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Self
 from urllib.parse import quote
 
 from tooz import locking, utils
+from tooz.coordination import LockAcquireFailed
 
 from ...errors import ClaimLost, Compacted, LeaseNotFound, WaitTimedOut
 from ...operations.compare import Compare, lease, version
@@ -79,28 +80,39 @@ class PinwheelLock(locking.Lock):
         Raises:
             ToozError: The coordinator is not started, or a request to etcd failed.
         """
+        return self._acquire(blocking, shared, timeout, in_block=False)
+
+    @tooz_errors()
+    def __enter__(
+        self, blocking: bool | float = True, shared: bool = False, timeout: float | None = None
+    ) -> Self:
+        """Acquire the lock for a block, which stopping the coordinator then does not cut short."""
+        if not self._acquire(blocking, shared, timeout, in_block=True):
+            raise LockAcquireFailed(f"could not acquire lock {self.name!r} in time")
+        return self
+
+    def _acquire(
+        self, blocking: bool | float, shared: bool, timeout: float | None, *, in_block: bool
+    ) -> bool:
         waits, seconds = utils.convert_blocking(blocking, timeout)
         deadline = monotonic() + (0 if not waits else math.inf if seconds is None else seconds)
         while True:
             try:
-                self._holds.append(self._hold(bool(shared), deadline))
+                self._holds.append(self._hold(bool(shared), deadline, in_block=in_block))
             except WaitTimedOut:
                 return False
             except ClaimLost, LeaseNotFound:
                 continue  # The claim was lost in an outage, so queue again.
             return True
 
-    def _hold(self, shared: bool, deadline: float) -> _Hold:
-        etcd = self._client()
+    def _hold(self, shared: bool, deadline: float, *, in_block: bool) -> _Hold:
+        etcd, seconds = self._client(), _remaining_seconds(deadline)
+        claim = etcd.lock(self._queue, ttl=self._ttl_seconds, shared=shared, timeout=seconds)
         with ExitStack() as stack:
-            claim = stack.enter_context(
-                etcd.lock(
-                    self._queue,
-                    ttl=self._ttl_seconds,
-                    shared=shared,
-                    timeout=_remaining_seconds(deadline),
-                )
-            )
+            if in_block:
+                stack.enter_context(claim)
+            else:
+                stack.push(claim.open())
             conditions: tuple[Compare, ...] = (claim.condition,)
             if not shared:
                 conditions += (self._take_holder_key(etcd, claim, deadline),)
@@ -131,12 +143,33 @@ class PinwheelLock(locking.Lock):
         Raises:
             ToozError: etcd is unreachable. The lock is then released in the background.
         """
+        if (hold := self._take_own_hold()) is None:
+            return False
+        with suppress(ClaimLost), hold.exit_stack:
+            return hold.is_held()
+        return False
+
+    @tooz_errors()
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        """Release the lock.
+
+        Raises:
+            ToozError: The lock was lost or broken during the block, which raised nothing itself.
+        """
+        if kind is not None:
+            self.release()
+        elif hold := self._take_own_hold():
+            with hold.exit_stack:  # It checks the claim, but etcd3gw breaks only the holder key.
+                if not hold.claim.lost and not hold.is_held():
+                    raise ClaimLost(hold.claim.key, "deleted")
+
+    def _take_own_hold(self) -> _Hold | None:
+        """Remove and return the hold to release, if there is one."""
         try:
             self._holds.remove(hold := self._own_holds()[0])
         except IndexError, ValueError:
-            return False
-        with hold.exit_stack:
-            return hold.is_held()
+            return None
+        return hold
 
     @tooz_errors()
     def break_(self) -> bool:

@@ -194,6 +194,24 @@ def test_a_lock_whose_lease_has_expired_is_lost(etcd: Client, start: Start) -> N
     assert not lock.release()
 
 
+def test_a_block_whose_lock_was_lost_fails(etcd: Client, start: Start) -> None:
+    lock = start(b"a").get_lock(b"door")
+    for lose in (lock.break_, lambda: etcd.delete("/tooz/locksdoor")):
+        with pytest.raises(ToozError, match="was lost") as caught, lock:
+            lose()
+        assert type(caught.value) is ToozError
+    with lock:
+        assert lock.release()
+
+
+def test_stop_does_not_release_the_lock_of_a_running_block(start: Start) -> None:
+    one, other = start(b"one"), start(b"other").get_lock(b"door")
+    with one.get_lock(b"door"):
+        one.stop()
+        assert not other.acquire(blocking=False)
+    assert other.acquire(blocking=False)
+
+
 def test_a_waiter_whose_lease_has_expired_queues_again(etcd: Client, start: Start) -> None:
     def queue() -> list[int]:
         return [
