@@ -2,7 +2,6 @@
 
 import signal
 import sys
-from typing import cast
 
 import click
 
@@ -30,15 +29,14 @@ class _CommandFailed(Failure):
 @click.option(
     "--every",
     type=click.Choice(list(KINDS)),
-    default="day",
-    show_default=True,
-    help="Length of the period, by this machine's clock.",
+    help="Length of the period, by this machine's clock. With --period, it lets the record expire."
+    "  [default: day]",
 )
 @click.option(
     "--period",
     metavar="PERIOD",
-    help="Name of the period, such as 2026-12-22, if your scheduler provides it."
-    "  [default: the current period]",
+    help="Name of the period, such as 2026-12-22, if your scheduler provides it. Its record"
+    " never expires without --every.  [default: the current period]",
 )
 @click.option(
     "--ttl",
@@ -52,7 +50,7 @@ class _CommandFailed(Failure):
 def once(
     session: Session,
     words: tuple[str, ...],
-    every: str,
+    every: Every | None,
     period: str | None,
     ttl: int,
     command: tuple[str, ...],
@@ -89,14 +87,15 @@ def once(
             ran_here = session.etcd.once(
                 bytes_of(name),
                 work,
-                every=cast("Every", every),
+                every=every,
                 period=period,
                 ttl=ttl,
             )
     except _CommandFailed as failed:
         return failed.exit_code
     if not ran_here and sys.stderr.isatty():
-        stderr.notice(f"Skipped: {name} already ran for {period or f'this {every}'}.")
+        current = f"this {every or 'day'}"
+        stderr.notice(f"Skipped: {name} already ran for {period or current}.")
     return 0
 
 

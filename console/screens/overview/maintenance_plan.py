@@ -221,9 +221,7 @@ def _commands(ordered: Sequence[MemberState], *, has_alarm: bool) -> Iterator[st
     yield etcdctl(voters[-1], timeout, "compact", "--physical", str(latest_revision(ordered)))
     followers = [each for each in voters if each.is_up and each.role != "leads"]
     for each in voters:
-        if (
-            each.role == "leads" and followers
-        ):  # etcdctl does not move the leader itself
+        if each.role == "leads" and followers:  # etcdctl does not move the leader itself
             successor = min(followers, key=lambda other: (other.status is None, other.is_lagging))
             yield etcdctl(each, "move-leader", f"{successor.id:x}")
         yield etcdctl(each, timeout, "defrag")

@@ -94,6 +94,18 @@ def test_the_command_runs_once_per_period(pinwheel):
         assert pinwheel("once", "report", "--period=2000-01-01", "echo", "sent").out == sent
 
 
+@pytest.mark.parametrize(
+    ("flags", "expires"),
+    [([], True), (["--period=v7"], False), (["--period=v7", "--every=day"], True)],
+)
+def test_the_record_of_a_named_period_expires_only_with_every(
+    pinwheel, etcd_client, flags, expires
+):
+    assert pinwheel("once", "migration", *flags, "true").code == 0
+    (record,) = etcd_client.get_prefix("migration.once/done/")
+    assert bool(record.lease) == expires
+
+
 def test_a_failed_command_runs_again(pinwheel):
     for _ in range(2):
         failed = pinwheel("once", "report", "--", "sh", "-c", "exit 3")
