@@ -11,6 +11,7 @@ from ..client.errors import (
     EtcdError,
     PermissionDenied,
     Refused,
+    Unauthenticated,
     WaitTimedOut,
 )
 from ..protos.rpcs import AUTH_AUTHENTICATE
@@ -76,7 +77,9 @@ def error_message(error: EtcdError) -> str:
     leaves the outcome or the fix unclear.
     """
     if isinstance(error, CallError) and not isinstance(error, WaitTimedOut) and error.text:
-        is_clear = isinstance(error, Refused) and not isinstance(error, PermissionDenied)
+        is_clear = isinstance(error, Refused) and not isinstance(
+            error, PermissionDenied | Unauthenticated
+        )
         message = error.text if is_clear else error.explanation
         if error.text.startswith("etcdserver:"):
             return escape_line(message)
