@@ -307,11 +307,6 @@ def pings_refused(endpoint: str) -> None:
     _emit("warning", "pings_refused", (endpoint,), endpoint=endpoint)
 
 
-def password_in_the_open(urls: Sequence[str]) -> None:
-    """Log that a password or token is sent to these endpoints in plaintext."""
-    _report("warning", "password_in_the_open", endpoints=list(urls))
-
-
 def endpoints_sync_failed(reason: str, failures: int) -> None:
     """Log that endpoint discovery failed, with the number of consecutive failures."""
     key = (reason,)
