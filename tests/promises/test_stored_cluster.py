@@ -215,7 +215,7 @@ async def test_the_console_reads_its_notes(
     monkeypatch.setenv("XDG_STATE_HOME", str(stored.extract(tmp_path) / "files" / "state"))
     timestamps = [str(each).encode() for each in stored.expected["note_times"].values()]
     async with AsyncClient(list(cluster.values()), timeout=TIMEOUT_SECONDS, **ROOT_USER) as etcd:
-        browser = Browser(console(etcd))
+        browser = Browser(console(etcd, authorize=lambda request: True))
 
         async def shows_timestamps():
             response = await browser.ask("GET", "/api/overview")
