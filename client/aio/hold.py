@@ -12,17 +12,16 @@ on a new connection. The block of a lease that several claims share ends in the 
 """
 
 import math
-from contextlib import suppress
 from functools import partial
 from typing import Protocol
 
-from ..errors import ClientClosed, EtcdError
+from ..errors import ClientClosed
 from ..operations.lease import revoke_until_known
 from ..runtime.async_waiting import Event, may_be_working, running
 from ..streams.release import RELEASE_SECONDS
 from .lease import AsyncLease, AsyncLeaseKeeper, keeper_of
 from .recipe_core import AsyncRecipeCore
-from .recipe_core.leases import run_on_new_connection
+from .recipe_core.leases import release_late
 
 
 class HeldClaim(Protocol):
@@ -106,15 +105,14 @@ class AsyncHold:
 
     # The side that holds
 
-    async def end(self) -> None:
+    async def end(self, seconds: float = RELEASE_SECONDS) -> None:
         """Record that the holder has left, and make up for a release that closing left to it."""
         try:
             if self._is_active and self.is_kept and not self._core.is_forked:
-                call = self._core.shared.close_call
-                seconds = RELEASE_SECONDS if call is None else min(call.seconds, RELEASE_SECONDS)
-                if seconds:
-                    with suppress(EtcdError):  # the lease expires instead
-                        await run_on_new_connection(self._core, partial(self._release, seconds))
+                if call := self._core.shared.close_call:
+                    seconds = min(seconds, call.seconds)
+                if seconds > 0:
+                    await release_late(self._core, partial(self._release, seconds))
         finally:
             self.drop()
 

@@ -36,6 +36,7 @@ lazy from ..recipes.mirroring.progress import MirrorProgress
 lazy from ..redirection import redirect
 lazy from .auth import Auth
 lazy from .drivers.server_stream import responses
+lazy from .late_releases import LateReleases
 lazy from .lease import Leases
 lazy from .maintenance import Maintenance
 lazy from .members import Members
@@ -395,9 +396,7 @@ class Client(Namespace):
         """
         allowed_seconds = closing_seconds(timeout)
         shared, call = self._core.shared, CloseCall(allowed_seconds)
-        for hold in list(shared.holds):
-            if not hold.is_in_use:  # a holder that closes the client is done with its claims
-                hold.end()
+        self._end_idle_holds(allowed_seconds)
         holds = list(shared.holds)
         if shared.close_call is None:
             shared.close_call = call if holds else None
@@ -407,6 +406,15 @@ class Client(Namespace):
             self._close_within(allowed_seconds)
         finally:
             call.ended.set()
+
+    def _end_idle_holds(self, allowed_seconds: float) -> None:
+        """Give up the caller's own claims, which an earlier ``close`` may have left to it."""
+        holds = [] if self._core.is_forked else list(self._core.shared.holds)
+        if idle := [hold for hold in holds if not hold.is_in_use]:
+            deadline = self._caller.now() + allowed_seconds
+            with LateReleases.of(self._core):
+                for hold in idle:
+                    hold.end(deadline - self._caller.now())
 
     def _close_within(self, allowed_seconds: float) -> None:
         deadline = self._caller.now() + allowed_seconds

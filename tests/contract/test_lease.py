@@ -9,6 +9,7 @@ import pytest
 from etcd_pinwheel import LeaseExists, LeaseLost, LeaseNotFound, LossReason
 from etcd_pinwheel.protos.etcdserverpb import LeaseRevokeRequest
 from etcd_pinwheel.protos.rpcs import LEASE_LEASE_REVOKE
+from tests.support.client.lost_claims import ends_with_loss
 from tests.support.contract import BRIEF, DEADLINE, TTL, one_api
 from tests.support.waiting import eventually
 
@@ -103,7 +104,7 @@ def test_a_lease_that_its_client_revokes_is_lost_at_once(etcd, route):
     threads = []
     with etcd.lease(600) as other, etcd.namespace("app/").lease(600) as lease:
         lease.lost.add_callback(lambda _: threads.append(threading.current_thread()))
-        with etcd.lock("lock", lease=lease) as lock:
+        with ends_with_loss(), etcd.lock("lock", lease=lease) as lock:
             REVOCATIONS[route](etcd, lease)
             assert lease.lost.reason is LossReason.EXPIRED
             assert lock.lost.is_set()

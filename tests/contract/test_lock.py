@@ -3,6 +3,7 @@
 import pytest
 
 from etcd_pinwheel import ClaimLost, LossReason, WaitTimedOut, put
+from tests.support.client.lost_claims import ends_with_loss
 from tests.support.contract import BRIEF, DEADLINE, TTL, granted_ttls
 from tests.support.waiting import eventually
 
@@ -58,7 +59,7 @@ def test_lock_on_an_existing_lease(etcd):
 
 
 def test_lost_lock_cannot_write(etcd):
-    with etcd.lock("l", ttl=TTL) as lock:
+    with ends_with_loss("deleted"), etcd.lock("l", ttl=TTL) as lock:
         write = etcd.txn().when(lock.condition).then(put("k", "v"))
         assert write.commit().succeeded
         assert not lock.lost.is_set()

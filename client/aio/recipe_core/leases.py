@@ -6,6 +6,7 @@ from ...core.claim_checks import HeldKey
 from ...core.service_base import whole_core
 from ...results import KeyValue
 from ...streams.lease import open_until_known
+from ..late_releases import AsyncLateReleases
 from ..lease import AsyncLease, AsyncLeases
 from . import AsyncRecipeCore
 
@@ -21,16 +22,12 @@ def dedicated_lease(core: AsyncRecipeCore, ttl: int) -> AsyncLease:
     return AsyncLease(whole, open_until_known(whole.caller, ttl))
 
 
-async def run_on_new_connection(
-    core: AsyncRecipeCore, work: Callable[[AsyncRecipeCore], Awaitable[None]]
+async def release_late(
+    core: AsyncRecipeCore, release: Callable[[AsyncRecipeCore], Awaitable[None]]
 ) -> None:
-    """Run a release for a client that may have closed."""
+    """Run a release for a client that may have closed, on a new connection."""
     closed = whole_core(core)
-    fresh = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
-    try:
-        await work(AsyncRecipeCore(fresh))
-    finally:
-        await fresh.runtime.end()
+    await AsyncLateReleases.of(closed).run(closed, lambda fresh: release(AsyncRecipeCore(fresh)))
 
 
 class ClaimCheck:

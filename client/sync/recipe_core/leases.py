@@ -7,6 +7,7 @@ from ...core.claim_checks import HeldKey
 from ...core.service_base import whole_core
 from ...results import KeyValue
 from ...streams.lease import open_until_known
+from ..late_releases import LateReleases
 from ..lease import Lease, Leases
 from . import RecipeCore
 
@@ -22,14 +23,10 @@ def dedicated_lease(core: RecipeCore, ttl: int) -> Lease:
     return Lease(whole, open_until_known(whole.caller, ttl))
 
 
-def run_on_new_connection(core: RecipeCore, work: Callable[[RecipeCore], None]) -> None:
-    """Run a release for a client that may have closed."""
+def release_late(core: RecipeCore, release: Callable[[RecipeCore], None]) -> None:
+    """Run a release for a client that may have closed, on a new connection."""
     closed = whole_core(core)
-    fresh = closed.duplicate(closed.runtime.endpoint_set.current_config()).like(closed)
-    try:
-        work(RecipeCore(fresh))
-    finally:
-        fresh.runtime.end()
+    LateReleases.of(closed).run(closed, lambda fresh: release(RecipeCore(fresh)))
 
 
 class ClaimCheck:

@@ -125,7 +125,7 @@ async def test_a_coroutine_that_closes_its_client_resigns_after_its_cleanup(etcd
             await asyncio.sleep(2)
             steps.append("ended")
 
-    await etcd.lock("other").open()
+    await asyncio.create_task(etcd.lock("other").open())
     leading = await lead_async(recipe, etcd, work)
     async with direct.election(ELECTION).campaign(timeout=3 + PROMPT):
         assert steps == ["closed", "ended"]
@@ -172,7 +172,7 @@ def test_lead_raises_only_after_the_client_has_released_its_locks(etcd_cluster, 
     """The error often ends the process."""
     etcd = Client()
     for number in range(20):
-        etcd.lock(f"other/{number}").open()
+        etcd_cluster.submit(etcd.lock(f"other/{number}").open).result()
     with pytest.raises(ClientClosed):
         etcd.election("job").lead(lambda own: (etcd_cluster.submit(etcd.close), own.lost.wait()))
     assert etcd_client.count("other/", prefix=True) == 0

@@ -27,7 +27,8 @@ def failing(*failing_rpcs, when=lambda: True):
 
 async def test_a_read_finds_the_deletion(connect, direct):
     etcd = connect(interceptors=[failing(rpcs.WATCH_WATCH)]).namespace("app/")
-    async with etcd.lock("door", ttl=TTL) as lock, etcd.lock("gate", ttl=TTL) as other:
+    lock = await etcd.lock("door", ttl=TTL).open()
+    async with etcd.lock("gate", ttl=TTL) as other:
         await asyncio.sleep(3 * TTL)
         assert not lock.lost
         await direct.delete(b"app/" + lock.key)
@@ -80,13 +81,14 @@ async def test_a_shared_check_finds_the_one_claim_that_is_gone(etcd, direct):
     assert [job for job in jobs if job.lost] == [jobs[3]]
 
 
-async def test_a_brief_lock_costs_no_read(connect):
+async def test_a_brief_lock_costs_only_the_read_at_the_end_of_its_block(connect):
     calls = []
     etcd = connect(interceptors=[interceptor(before=calls.append)])
     async with etcd.lock("door", ttl=TTL):
         await asyncio.sleep(TTL / 6 - PROMPT)
+        assert rpcs.KV_RANGE not in [call.rpc for call in calls]
     await asyncio.sleep(TTL)
-    assert rpcs.KV_RANGE not in [call.rpc for call in calls]
+    assert [call.rpc for call in calls].count(rpcs.KV_RANGE) == 1
 
 
 async def test_a_worker_learns_that_its_claim_is_gone_although_its_lease_is_alive(etcd, direct):

@@ -19,6 +19,7 @@ from etcd_pinwheel import (
     TimedOut,
 )
 from etcd_pinwheel.client.aio.claim_key import ClaimKey
+from etcd_pinwheel.client.aio.hold import AsyncHold
 from etcd_pinwheel.client.aio.key_deletion import KeyDeletion
 from etcd_pinwheel.client.aio.lock import read_holder
 from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
@@ -215,7 +216,8 @@ def test_each_value_is_written_once_despite_duplicates(
 ) -> None:
     store = Store()
     candidate, late = Candidate(store, 1, own_lease=False), []
-    key = ClaimKey(AsyncRecipeCore(candidate.core), QUEUE, candidate.given, is_shared=False)
+    core = AsyncRecipeCore(candidate.core)
+    key = ClaimKey(core, QUEUE, candidate.given, AsyncHold(core), is_shared=False)
     candidate.run(key.reserve())
     candidate.run(key.create(b"first"))
     repeatedly(candidate, counts, late)

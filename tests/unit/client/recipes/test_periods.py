@@ -49,10 +49,17 @@ def test_each_cron_run_gets_a_distinct_period(every: str) -> None:
             assert every != "day" or len(set(names)) == 3
 
 
-@pytest.mark.parametrize("every", ["daily", "", None, 60])
+@pytest.mark.parametrize("every", ["daily", "", 60])
 def test_unknown_periods_are_rejected(every: Any) -> None:
     with pytest.raises(InvalidArgument, match="every must be one of 'minute', 'hour', 'day'"):
         task_for("job", every, None, datetime.now(BERLIN))
+
+
+def test_the_record_of_a_named_period_expires_only_if_its_length_is_given() -> None:
+    now = datetime.now(BERLIN)
+    assert task_for("job", None, "2027-01", now).kept_seconds is None
+    assert task_for("job", "month", "2027-01", now).kept_seconds == 62 * 86400
+    assert task_for("job", None, None, now) == task_for("job", "day", None, now)
 
 
 def test_late_start_across_midnight() -> None:

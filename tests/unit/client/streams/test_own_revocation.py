@@ -12,7 +12,8 @@ from etcd_pinwheel import ClaimLost
 async def test_a_revocation_wakes_all_waiters_without_a_renewal(etcd_async_client, by_id):
     etcd = etcd_async_client
     lease = await etcd.lease(600).open()
-    async with etcd.lock("taken"), etcd.lock("held", lease=lease) as held:
+    held = await etcd.lock("held", lease=lease).open()
+    async with etcd.lock("taken"):
         queued = asyncio.create_task(etcd.lock("taken", lease=lease).open())
         losses = asyncio.gather(lease.lost.wait(), held.lost.wait())
         await asyncio.sleep(1)

@@ -75,6 +75,7 @@ def test_the_backlog_drops_impossible_releases() -> None:
 def test_slow_claims_leave_half_of_the_time_for_the_leases(monkeypatch):
     clock = [0.0]
     claim, lease = Thing(clock, 100.0), Thing(clock, 1.0)
+    lease.is_kept = False
     client = Client("127.0.0.1:1")
     monkeypatch.setattr(client._caller, "now", lambda: clock[0])
     client._core.shared.claims[b"claim"] = claim
