@@ -11,11 +11,12 @@ import pytest
 from etcd_pinwheel import AsyncClient, AsyncJobQueue, AsyncMirror, AsyncWatch, NoSpace, NotSent
 from etcd_pinwheel.client.interceptors import Code
 from tests.support.search import __main__ as command
-from tests.support.search import load, runner
+from tests.support.search import load, planted_holders, runner
 from tests.support.search.faults import KINDS
 from tests.support.search.plan import (
     FIRST_CONTENTION_SEED,
     FIRST_FEATURE_SEED,
+    FIRST_HOLDER_SEED,
     FIRST_LEADER_SEED,
     App,
     Plan,
@@ -75,7 +76,7 @@ def test_client_with_every_recipe_survives_a_leader_kill():
 
 
 def test_seeds_draw_every_kind_of_fault_and_recipe():
-    plans = [draw(FIRST_CONTENTION_SEED + number) for number in range(200)]
+    plans = [draw(FIRST_HOLDER_SEED + number) for number in range(200)]
     assert {plan.proxy for plan in plans} == set(PROXIES)
     assert {fault.kind for plan in plans for fault in plan.faults} == set(KINDS)
     assert {name for plan in plans for app in plan.apps for name in app.recipes} == set(RECIPES)
@@ -143,6 +144,19 @@ def test_a_client_that_closes_under_a_function_must_keep_its_lease(is_blocking):
         assert violations_of(run(plan), "safety.resignation")
 
 
+@pytest.mark.sampled(cases=1)
+@pytest.mark.parametrize("name", planted_holders.BUGS)
+def test_a_holders_bug_is_detected(name):
+    bug = BUGS[name]
+    worker = App("c1", 5, recipes=("careless_lock", "stopped_job"))
+    closer = App("c1", 0.1, closes_early=True, closes_holders=True)
+    app = replace(worker if bug.needs(None, worker) else closer, is_blocking=bug.is_blocking)
+    plan = Plan(0, size=1, apps=(app,), faults=(PlannedFault("compact", 20, 1),))
+    assert [str(each) for each in check(run(plan))] == []
+    with bug.planted():
+        assert violations_of(run(plan), bug.rule)
+
+
 def test_a_function_may_overlap_its_successor_after_its_lease_has_expired():
     apps = tuple(App(f"c{n + 1}", zone=n, recipes=("lasting_task",)) for n in range(2))
     faults = tuple(PlannedFault("pause_clients", 2 + 12 * n, 10, (n % 2,)) for n in range(3))
@@ -187,6 +201,12 @@ def test_seeds_before_the_bursts_keep_their_plans(capsys):
     for seed in [*range(FIRST_LEADER_SEED, FIRST_CONTENTION_SEED, 9999), FIRST_CONTENTION_SEED - 1]:
         command._print_plan(draw(seed))
     assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "2be8e6c35af52e11"
+
+
+def test_seeds_before_the_holders_keep_their_plans(capsys):
+    for seed in [*range(FIRST_CONTENTION_SEED, FIRST_HOLDER_SEED, 9999), FIRST_HOLDER_SEED - 1]:
+        command._print_plan(draw(seed))
+    assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "d99e8cacce98b58b"
 
 
 @pytest.mark.slow

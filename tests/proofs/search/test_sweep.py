@@ -7,6 +7,7 @@ import pytest
 from tests.support.search.__main__ import main
 from tests.support.search.plan import (
     FIRST_FEATURE_SEED,
+    FIRST_HOLDER_SEED,
     FIRST_INGRESS_SEED,
     FIRST_LEADER_SEED,
     FIRST_MISLEADING_SEED,
@@ -30,6 +31,7 @@ from tests.support.search.runner import run
         FIRST_MISLEADING_SEED,
         FIRST_OVERLOAD_SEED,
         FIRST_LEADER_SEED,
+        FIRST_HOLDER_SEED,
     ],
 )
 def test_search_passes(first):
@@ -37,7 +39,7 @@ def test_search_passes(first):
 
 
 @pytest.mark.parametrize("number", range(10))
-@pytest.mark.parametrize("first", [FIRST_FEATURE_SEED, FIRST_LEADER_SEED])
+@pytest.mark.parametrize("first", [FIRST_FEATURE_SEED, FIRST_LEADER_SEED, FIRST_HOLDER_SEED])
 def test_plan_without_faults_meets_every_limit(first, number):
     assert check(run(replace(draw(first + number), faults=()))) == []
 

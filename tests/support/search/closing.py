@@ -10,6 +10,7 @@ from random import Random
 
 from etcd_pinwheel import ClaimLost, ClientClosed, LeaseNotFound, WaitTimedOut
 
+from . import holders
 from .functions import RAISES, RETURNS, STAYS, Failure, Function
 from .ledger import RECIPE_KEYS
 from .limits import CLOSE_SECONDS, SLACK_SECONDS
@@ -45,6 +46,8 @@ class Session:
     """The keys of the leases and locks that were open before ``close()``."""
     runs: list = field(default_factory=list)
     """The runs of its leaders' functions."""
+    holds: list = field(default_factory=list)
+    """The times in which its holders relied on a lock or a job."""
     leaks: list = field(default_factory=list)
 
     def hold(self, key):
@@ -102,7 +105,14 @@ async def _once(etcd, session, work, _):
 
 _OPERATIONS = {_get: 2, _put: 2, _watch: 3, _lease: 2, _lock: 2, _cache: 1}
 _LEADERS = {_run: 3, _lead: 3, _once: 3}
-_LEADER_NAMES = [operation.__name__[1:] for operation in _LEADERS]
+
+
+def _name_of(operation):
+    return operation.__name__.removeprefix("_")
+
+
+_SLOW_NAMES = [_name_of(operation) for operation in (*_LEADERS, *holders.OPERATIONS)]
+"""The operations that end with the application's own work, however long that takes."""
 
 
 async def run_sessions(world, app):
@@ -152,15 +162,21 @@ async def _use_and_close(world, app, client, session, random):
         await asyncio.sleep(delay_seconds)
         start, failure = world.now, None
         try:
-            await (as_leader(operation) if operation in _LEADERS else operation(etcd, session))
+            if operation in _LEADERS:
+                await as_leader(operation)
+            elif operation in holders.OPERATIONS:
+                await operation(holders.Holder(world, etcd, session, random))
+            else:
+                await operation(etcd, session)
         except Exception as error:
             failure = error
         finally:
-            session.operations.append(Span(start, world.now, (operation.__name__[1:], failure)))
+            session.operations.append(Span(start, world.now, (_name_of(operation), failure)))
 
     lifetime = _log_uniform(random, *_LIFETIME_SECONDS)
     delays = [0, *(_delay(random, lifetime) for _ in range(_OPERATIONS_PER_CLIENT - 1))]
     weights = _OPERATIONS | _LEADERS if app.closes_leaders else _OPERATIONS
+    weights = weights | holders.OPERATIONS if app.closes_holders else weights
     operations = random.choices(list(weights), list(weights.values()), k=len(delays))
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(each) for each in map(perform, operations, delays, strict=False)]
@@ -187,13 +203,15 @@ def check(record, app):
     for session in record.apps[app].sessions:
         end = max(session.closed_at, *(each.end for each in session.operations))
         is_calm = record.was_calm(app, session.start, session.closed_at)
-        stopped_at = end if session.runs else session.closed_at
+        stopped_at = end if session.runs or session.holds else session.closed_at
         stayed_calm = record.was_calm(app, session.start, stopped_at)
         is_paused = record.was_paused(app, session.closing_at, end + SLACK_SECONDS)
         problems = {
             "safety.close": () if is_paused else _delays(session, stayed_calm),
             "safety.close_error": _wrong_outcomes(session, stayed_calm),
             "safety.close_release": _remaining_keys(record, session) if is_calm else (),
+            "safety.close_holder": holders.early_releases(record, app, session),
+            "safety.close_attempt": holders.used_attempts(record, session) if stayed_calm else (),
             "safety.leak": () if is_paused else session.leaks,
         }
         for rule, texts in problems.items():
@@ -207,13 +225,13 @@ def _delays(session, is_calm):
     resign_seconds = 0 if is_calm else CLOSE_SECONDS
     late = [
         max(run.end, session.closed_at) + resign_seconds
-        for run in session.runs
+        for run in (*session.runs, *session.holds)
         if run.end > session.closing_at + _PROMPT_SECONDS
     ]
     if (seconds := session.closed_at - session.closing_at) > CLOSE_SECONDS + SLACK_SECONDS:
         yield f"close() took {seconds:.1f} s"
     for start, end, (name, error) in session.operations:
-        ends = late if name in _LEADER_NAMES else ()
+        ends = late if name in _SLOW_NAMES else ()
         if (seconds := end - max(start, session.closed_at, *ends)) > SLACK_SECONDS:
             yield f"{name} outlasted close() by {seconds:.1f} s, and ended with {error!r}"
 
@@ -231,7 +249,8 @@ def _wrong_outcomes(session, is_calm):
 
 
 def _remaining_keys(record, session):
-    stopped = [run.key for run in session.runs if run.end < session.closing_at + _PROMPT_SECONDS]
+    runs = *session.runs, *session.holds
+    stopped = [run.key for run in runs if run.end < session.closing_at + _PROMPT_SECONDS]
     for key in (*session.held_keys, *stopped):
         history = record.ledger.states(session.start, key, RECIPE_KEYS)
         if key in history.at_time(session.closed_at).values:

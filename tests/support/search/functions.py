@@ -17,7 +17,7 @@ from .blocking import unwrap
 from .recipes import EXPECTED
 
 _WORK_SECONDS = (0.1, 3)
-_CLEANUP_SECONDS = (0, 0, 0.05, 0.4, 1.5, 2.5, 5)
+CLEANUP_SECONDS = (0, 0, 0.05, 0.4, 1.5, 2.5, 5)
 """Some outlast the timeout of ``close()``, and one also the TTL."""
 RETURNS, RAISES, STAYS = "returns", "raises", "stays"
 
@@ -98,7 +98,7 @@ class Function:
             random.uniform(*_WORK_SECONDS),
             random.random() < 0.4,
             random.choice(self.endings),
-            random.choice(_CLEANUP_SECONDS),
+            random.choice(CLEANUP_SECONDS),
         )
         try:
             yield run, script

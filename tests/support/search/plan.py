@@ -30,6 +30,8 @@ FIRST_LEADER_SEED = 6_000_000
 """Likewise, earlier seeds draw none of the ingredients of ``_add_leaders``."""
 FIRST_CONTENTION_SEED = 7_000_000
 """Likewise, earlier seeds draw none of the ``_BURSTS``."""
+FIRST_HOLDER_SEED = 8_000_000
+"""Likewise, earlier seeds draw none of the ingredients of ``_add_holders``."""
 INGRESS_SHARE = 0.4
 RARE_SYNC_SECONDS = 600.0
 """A sync interval that outlasts the run."""
@@ -47,6 +49,8 @@ _LEADER_FEATURES = (
 """The workloads that only ``_add_leaders`` draws."""
 _BURSTS = {"job_burst": 0.3, "add_burst": 0.3, "semaphore_burst": 0.15, "barrier_burst": 0.15}
 """The workloads that only ``_add_contention`` draws, with their share of the plans."""
+_LOSSES = ("careless_lock", "stopped_job")
+"""The workloads that only ``_add_holders`` draws."""
 _COMPANIONS = {
     "slow_lead": "leader_task",
     "lead": "election",
@@ -88,6 +92,8 @@ class App:
     """Whether the application runs the sessions of closing.py instead of calls and recipes."""
     closes_leaders: bool = False
     """Whether those sessions also run functions under ``run``, ``lead`` and ``once``."""
+    closes_holders: bool = False
+    """Whether those sessions also work under locks and jobs, as in holders.py."""
     batch_reads: bool = False
     """The client's setting. Each get then comes with concurrent gets of the other keys."""
     has_strict_reads: bool = False
@@ -212,7 +218,8 @@ def draw(seed):
     plan = _add_misleading_faults(plan) if seed >= FIRST_MISLEADING_SEED else plan
     plan = _add_overload(plan) if seed >= FIRST_OVERLOAD_SEED else plan
     plan = _add_leaders(plan) if seed >= FIRST_LEADER_SEED else plan
-    return _add_contention(plan) if seed >= FIRST_CONTENTION_SEED else plan
+    plan = _add_contention(plan) if seed >= FIRST_CONTENTION_SEED else plan
+    return _add_holders(plan) if seed >= FIRST_HOLDER_SEED else plan
 
 
 def blocking_seeds(first=FIRST_FEATURE_SEED):
@@ -280,7 +287,7 @@ def _add_features(plan):
         large_bytes=0,
         recipes=(),
     )
-    names = [name for name in FEATURES if name not in (*_LEADER_FEATURES, *_BURSTS)]
+    names = [name for name in FEATURES if name not in (*_LEADER_FEATURES, *_BURSTS, *_LOSSES)]
     apps = [*_with_workloads(apps, dice, names, FEATURE_SHARE), closer]
     if dice.chance("blocking", 0.5):
         chosen = [a for a in apps if dice.chance(a.name, 0.75 if a is closer else 0.45)] or [closer]
@@ -317,6 +324,13 @@ def _add_contention(plan):
     for name, share in _BURSTS.items():
         apps = _with_workloads(apps, Dice(plan.seed, "contention"), [name], share)
     return replace(plan, apps=tuple(apps))
+
+
+def _add_holders(plan):
+    """Add work that loses its claim halfway, or whose client closes under it."""
+    dice = Dice(plan.seed, "holders")
+    *apps, closer = _with_workloads(plan.apps, dice, _LOSSES, 0.5)
+    return replace(plan, apps=(*apps, replace(closer, closes_holders=dice.chance("closer", 0.7))))
 
 
 def _add_misleading_faults(plan):

@@ -19,7 +19,7 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.client.interceptors import Code
 
-from . import planted_leaders
+from . import planted_holders, planted_leaders
 from .features.discovery import CANARY_LABELS
 from .ledger import KEYS
 from .planting import (
@@ -527,4 +527,5 @@ BUGS = {
         seeds=CONTENTION_SEEDS,
     ),
     **planted_leaders.BUGS,
+    **planted_holders.BUGS,
 }

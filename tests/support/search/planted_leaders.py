@@ -87,12 +87,12 @@ BUGS = {
     "close_revokes_under_a_function": _Bug(
         "safety.resignation",
         closes_leaders,
-        returning("client.aio.term.AsyncTerm.keep_lease"),
+        returning("client.aio.hold.AsyncHold.keep"),
     ),
     "blocking_close_revokes_under_a_function": _Bug(
         "safety.resignation",
         closes_leaders,
-        returning("client.sync.term.Term.keep_lease"),
+        returning("client.sync.hold.Hold.keep"),
         is_blocking=True,
     ),
     "task_ends_after_an_error": _Bug(

@@ -12,6 +12,7 @@ from etcd_pinwheel.client.runtime import reentrancy
 from .plan import (
     FIRST_CONTENTION_SEED,
     FIRST_FEATURE_SEED,
+    FIRST_HOLDER_SEED,
     FIRST_LEADER_SEED,
     FIRST_MISLEADING_SEED,
     FIRST_OVERLOAD_SEED,
@@ -26,7 +27,11 @@ MISLEADING_SEEDS = range(FIRST_MISLEADING_SEED, FIRST_MISLEADING_SEED + 200)
 OVERLOAD_SEEDS = range(FIRST_OVERLOAD_SEED, FIRST_OVERLOAD_SEED + 200)
 LEADER_SEEDS = range(FIRST_LEADER_SEED, FIRST_LEADER_SEED + 200)
 CONTENTION_SEEDS = range(FIRST_CONTENTION_SEED, FIRST_CONTENTION_SEED + 200)
-_PATCH_MODULES = {f"{__package__}.{name}" for name in ("planting", "planted", "planted_leaders")}
+HOLDER_SEEDS = range(FIRST_HOLDER_SEED, FIRST_HOLDER_SEED + 200)
+_PATCH_MODULES = {
+    f"{__package__}.{name}"
+    for name in ("planting", "planted", "planted_holders", "planted_leaders")
+}
 _draw = cache(draw)
 
 

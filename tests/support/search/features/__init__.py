@@ -7,7 +7,7 @@ Workloads also run on the blocking client. They therefore use only the public AP
 callbacks or those of functions.py, and allow for time to pass between a call's return and its note.
 """
 
-from . import alarms, claims, contention, coordination, discovery, leaders, reads
+from . import alarms, claims, contention, coordination, discovery, leaders, losses, reads
 from .rounds import CHECKS, FEATURES
 
 __all__ = [
@@ -19,5 +19,6 @@ __all__ = [
     "coordination",
     "discovery",
     "leaders",
+    "losses",
     "reads",
 ]

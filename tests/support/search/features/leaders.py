@@ -106,7 +106,8 @@ class _Term(NamedTuple):
         return min(self.run.end, self.deleted_at) if is_gone else self.run.end
 
 
-def _term(record, app, run):
+def term_of(record, app, run):
+    """Look up the fate of the key of a run, or of a hold of holders.py."""
     history = record.ledger.states(min(run.end, record.finished_at), run.key, RECIPE_KEYS).between()
     held = [index for index, state in enumerate(history) if run.key in state.values]
     deleted_at = next((each.seconds for each in history[held[0] + 1 :]), inf) if held else -inf
@@ -116,7 +117,7 @@ def _term(record, app, run):
 def _terms(record):
     """Return the runs in order, except for those that a restore leaves uncertain."""
     terms = [
-        _term(record, app, run)
+        term_of(record, app, run)
         for app in record.plan.apps
         for run in record.apps[app].runs
         if (epoch := record.ledger.epoch_at(run.start)).commits and run.end <= epoch.end
@@ -164,7 +165,7 @@ def _check_finished_jobs(record):
         rivals = [each.subject for each in notes if each.subject.period == job.period]
         others = [run for rival in rivals for run in rival.runs]
         for run in (run for run in job.runs if run.has_returned):
-            term = _term(record, app, run)
+            term = term_of(record, app, run)
             for again in others:
                 is_excused = term.has_expired and term.deleted_at <= again.start
                 is_later = again is not run and again.start >= run.end
@@ -181,7 +182,7 @@ def check_recovery(record, app):
     """Check that each lasting task led with its key stored, and that ``once`` got through."""
     notes = record.apps[app].notes
     for _, _, end, (runs, last_error) in notes.get("lasting_task", ()):
-        if not any(_term(record, app, run).end > record.recovered_at for run in runs):
+        if not any(term_of(record, app, run).end > record.recovered_at for run in runs):
             text = f"an open task never led again; its last error is {last_error!r}"
             yield Violation("recovery.leader_task", app, end, text, is_permanent=True)
     jobs = [note.subject for note in notes.get("slow_job", ()) if note.end > record.repaired_at]
