@@ -9,7 +9,7 @@ unreachable endpoint reports nothing, and endpoints that lead to one member coun
 Rule 2: minority. Without a majority, the most reported ID is *provisional*, and a tie admits none.
 Its member list is read first. If that list cannot account for most endpoints, the cluster is
 *suspect*. It then serves only once the other endpoints have failed, and only until another ID has
-as many reports. A blank cluster needs those endpoints to be down, and not just silent.
+as many reports. A *blank* cluster, with one member and no history, never serves without a majority.
 
 Rule 3: change. A majority overturns a provisional ID. It replaces a confirmed ID only if no
 endpoint still reports that one.
@@ -36,7 +36,7 @@ from ..runtime import events
 from .checks.identity import MemberList
 from .endpoint_view import ConnectivityState
 from .history import History
-from .subchannel import Contact, State, Subchannel
+from .subchannel import State, Subchannel
 
 GRACE_SECONDS: Final = 0.5
 """The time that a decision waits for connecting endpoints, if they could change it."""
@@ -149,7 +149,7 @@ class ClusterGuard:
             self._follow(cluster_id, Trust.CONFIRMED)
 
     def accepts_from_retired(self, subchannel: Subchannel, cluster_id: int) -> bool:
-        """Return whether a connection that was replaced has responded from its verified cluster."""
+        """Return whether a connection that was given up has responded from its verified cluster."""
         if cluster_id == self._overturned_id:
             return False
         identity = subchannel.info.identity
@@ -224,7 +224,7 @@ class ClusterGuard:
         return self.cluster_id if is_unchecked else subchannel.record.identity.cluster_id
 
     def _report(self, subchannel: Subchannel) -> int:
-        is_current = subchannel.record.contact is Contact.IDENTIFIED or subchannel.is_connected
+        is_current = subchannel.record.is_identified or subchannel.is_connected
         return self._last_report(subchannel) if is_current else 0
 
     def _elect(
@@ -259,6 +259,8 @@ class ClusterGuard:
         elif self._trust is Trust.SUSPECT and others and (is_tie or best != self.cluster_id):
             self.cluster_id, self._trust = 0, Trust.TIED
         elif self._trust is Trust.UNDECIDED:
+            if self._is_blank(reported):
+                del self._lists[reported]  # it has reconnected, perhaps after a restore
             if is_incomplete and not has_waited and best not in self._lists:
                 self.elects_at = min(elects_at, now + GRACE_SECONDS)
                 return []
@@ -284,9 +286,10 @@ class ClusterGuard:
         members = self._lists.setdefault(found, None)
         if members is None:
             return [ListMembers(each, found) for each in ours if each.identity]
+        is_pending = any(_is_connecting(each) and not each.record.is_identified for each in rest)
         if members.accounts_for([each.url for each in ours], [each.url for each in rest]):
             self._follow(found, Trust.PROVISIONAL)
-        elif is_half or all(_is_ruled_out(each, members) for each in rest):
+        elif not members.is_blank and (is_half or not is_pending):
             self._follow(found, Trust.SUSPECT)
         else:
             self._suspicion = (
@@ -319,13 +322,6 @@ def _count(reports: dict[Subchannel, int], endpoints: int) -> tuple[Counter[int]
     """Return the votes for each ID, and the number of voters. A member has one vote."""
     members = {(found, e.record.identity.member_id or e.url): found for e, found in reports.items()}
     return Counter(members.values()), endpoints - len(reports) + len(members)
-
-
-def _is_ruled_out(subchannel: Subchannel, members: MemberList) -> bool:
-    """Return whether a suspect cluster no longer has to wait for this endpoint."""
-    if (contact := subchannel.record.contact) is Contact.IDENTIFIED:
-        return True
-    return not _is_connecting(subchannel) and (contact is Contact.REFUSED or not members.is_blank)
 
 
 def _is_connecting(subchannel: Subchannel) -> bool:

@@ -39,7 +39,6 @@ from .patience import PATIENT_SECONDS, Patience, may_reconnect
 from .reconnect_backoff import ReconnectBackoff
 from .resolver import Resolver
 from .subchannel import (
-    Contact,
     EndpointRecord,
     Runtime,
     State,
@@ -231,7 +230,7 @@ class Pool:
             record.backoff.fail(now)
             return
         problem = NO_SETTINGS if subchannel.is_accepted else NO_RESPONSE
-        record.contact = Contact.SILENT
+        record.is_identified = False
         reason = f"{problem} within {record.backoff.connect_seconds:g} s"
         self._show(subchannel, ConnectivityState.FAILING, reason)
         self._admit()
@@ -493,16 +492,14 @@ class Pool:
             self._fail(subchannel, ConnectivityState.FAILING, result)
             return
         subchannel.learn(identity=result)
-        subchannel.record.identity, subchannel.record.contact = result, Contact.IDENTIFIED
+        subchannel.record.identity, subchannel.record.is_identified = result, True
         if subchannel.state is not State.READY:
             subchannel.enter(State.EXCLUDED)
         self._admit(reported=result.cluster_id)
 
     def _fail(self, subchannel: Subchannel, connectivity: ConnectivityState, reason: str) -> None:
         record = subchannel.record
-        if subchannel.state is not State.FAILED:  # or else this failure has been reported before
-            is_refused = record.backoff.ends_early(self._dispatcher.clock())
-            record.contact = Contact.REFUSED if is_refused else Contact.SILENT
+        record.is_identified = False
         if connectivity is ConnectivityState.CLOSED:  # lost, and the pool will reconnect
             connectivity, reason = ConnectivityState.CONNECTING, reason or CONNECTION_LOST
             if record.connectivity is ConnectivityState.FAILING:

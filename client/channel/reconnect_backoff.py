@@ -57,7 +57,6 @@ class ReconnectBackoff:
         self._failures = 0
         """The number of consecutive failures."""
         self._up_since: float | None = None
-        self._early_until = -math.inf
         self._eager_seconds = EAGER_SECONDS
         self._ended = -math.inf
         """When the latest attempt failed."""
@@ -87,7 +86,6 @@ class ReconnectBackoff:
         self.due = self._up_since = None
         self._eager_seconds = EAGER_SECONDS
         self.deadline = now + max(self._attempt_timeout_seconds, handshake_seconds + REPORT_SECONDS)
-        self._early_until = now + 0.9 * self.connect_seconds
         is_longer = handshake_seconds > self.connect_seconds
         self._overdue_at = (
             now + self.connect_seconds + OVERDUE_MARGIN_SECONDS if is_longer else math.inf
@@ -96,10 +94,6 @@ class ReconnectBackoff:
     def keep_waiting(self) -> None:
         """Record that the overdue attempt has been reported."""
         self._overdue_at = math.inf
-
-    def ends_early(self, now: float) -> bool:
-        """Return whether an attempt that fails now was refused, and did not time out."""
-        return now < self._early_until
 
     def end(self) -> None:
         """Stop reconnecting."""

@@ -59,15 +59,6 @@ TRANSITIONS: Final = {
 }
 
 
-class Contact(Enum):
-    """The result of an endpoint's latest connection, for the cluster ID check."""
-
-    SILENT = auto()
-    REFUSED = auto()
-    """The attempt failed before its timeout, so no silent member hides there."""
-    IDENTIFIED = auto()
-
-
 @dataclass(slots=True)
 class EndpointRecord:
     """The state of an endpoint that outlasts its connections."""
@@ -77,7 +68,8 @@ class EndpointRecord:
     """The state that the balancer and the application see. A routine replacement keeps it READY."""
     reason: str = ""
     """Why the latest attempt failed, or the last connection was lost."""
-    contact: Contact = Contact.SILENT
+    is_identified: bool = False
+    """Whether ``identity`` still counts, because no connection has failed since."""
     identity: Identity = field(default_factory=Identity)
     """The identity that the endpoint reported last."""
     calls: int = 0

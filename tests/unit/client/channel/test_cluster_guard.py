@@ -26,11 +26,12 @@ KINDS = {
     "o": lambda: Member(OURS),
     "t": lambda: Member(THEIRS),
     "x": lambda: Member(0xCCC),
-    "s": lambda: Member(THEIRS, listed=(A,)),
+    "s": lambda: Member(THEIRS, listed=(A,), revision=7),
+    "w": lambda: Member(THEIRS, listed=(A,)),
     "-": lambda: Member(is_up=False),
     "h": lambda: Member(accepts=False),
 }
-"""Ours, theirs, a third cluster, a stray, down, and hung."""
+"""Ours, theirs, a third cluster, a single member with data, a wiped one, down, and hung."""
 
 
 def world_of(letters, **arguments):
@@ -96,6 +97,20 @@ def test_a_stray_serves_nothing_while_other_endpoints_are_connecting():
 @pytest.mark.parametrize("letters", ["s--", "sh"])
 def test_a_single_member_serves_if_the_rest_is_down_or_no_majority(letters):
     assert clusters(world_of(letters)) == {THEIRS}
+
+
+@pytest.mark.parametrize("letters", ["w--", "w-h", "w-", "wh"])
+def test_a_wiped_member_never_serves_without_a_majority(letters):
+    harness = world_of(letters)
+    harness.wait(60)
+    with pytest.raises(WrongCluster, match="may be a wiped member"):
+        harness.run(kv.put, "k", "v")
+
+
+def test_a_wiped_member_serves_once_it_is_restored_under_the_same_id():
+    harness = world_of("w--")
+    harness.restart(A, KINDS["s"]())
+    assert clusters(harness) == {THEIRS}
 
 
 @pytest.mark.parametrize(("letters", "meanwhile"), [("s--", []), ("t--", [A])])
