@@ -450,7 +450,9 @@ class Pool:
         if cluster_id in (0, self._guard.cluster_id) or not self._guard.is_enabled:
             return True
         with self._dispatcher.lock:
-            if self.current.get(subchannel.url) is not subchannel:
+            # After a GOAWAY, a connection can count as failed and still complete its calls
+            is_failed = subchannel.state is State.FAILED
+            if is_failed or self.current.get(subchannel.url) is not subchannel:
                 return self._guard.accepts_from_retired(subchannel, cluster_id)
             if subchannel.is_connected and subchannel.state is not State.DIALING:
                 self._guard.responded(cluster_id)
