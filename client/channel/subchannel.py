@@ -78,13 +78,11 @@ class EndpointRecord:
     """The result of the last probe."""
     has_proxy: bool = False
     """Whether one connection has reached several members, so a proxy balances each request."""
-    has_route: bool = False
-    """Whether a proxy's 404 here has proved to be temporary."""
 
     @property
     def has_served(self) -> bool:
         """Whether etcd has ever responded at this endpoint."""
-        return self.calls > self.failures or bool(self.identity.member_id) or self.has_route
+        return self.calls > self.failures or bool(self.identity.member_id)
 
     def set_health(self, health: Health | None) -> None:
         self.health = health

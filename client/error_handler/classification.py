@@ -127,7 +127,9 @@ REFUSED_STREAM_TEXT: Final = f"{_RESET}7"
 """gRPC core's message, which the built-in transport uses too."""
 
 _HTTP_STATUS: Final = re.compile(r"http2 header with status: (\d{3})")
-_DENIED: Final = (401, 403)
+_UNAUTHORIZED: Final = 401
+_FORBIDDEN: Final = 403
+"""nginx also sends it in place of a 502, if it may not read its error page."""
 _NO_SUCH_PAGE: Final = (404, 405, 415)
 """The responses of web servers to a request for an unknown page. nginx also sends them in place of
 a 502, if it cannot serve its error page."""
@@ -252,7 +254,7 @@ def classify(
         return AttemptError(
             Cause.DEADLINE_EXCEEDED, Failure.TIMED_OUT, Code.DEADLINE_EXCEEDED, DEADLINE_TEXT
         )
-    if rpc is not None and (text := _proxy_outage(failed, rpc, has_served=has_served)):
+    if rpc is not None and (text := _proxy_outage(failed, rpc, has_served, is_write)):
         cause = Cause.BROKEN if is_write else Cause.NOT_SENT  # every table retries the latter
         return AttemptError(
             cause, _FAILURE_OF_CAUSE[cause], Code.UNAVAILABLE, text, is_proxy_outage=True
@@ -272,9 +274,9 @@ def classify(
     elif code is Code.UNAVAILABLE:
         was_unread = failed.delivery is None and _was_not_read(failed.text)
         cause = Cause.NOT_SENT if was_unread else Cause.BROKEN
-    elif is_missing_page(failed):
-        cause = Cause.UNKNOWN_ERROR if has_served and is_write else Cause.REFUSED
-    elif http_status(failed.text) in _DENIED:
+    elif _is_missing_page(failed) or http_status(failed.text) == _FORBIDDEN:
+        cause = Cause.UNKNOWN_ERROR if is_write else Cause.REFUSED
+    elif http_status(failed.text) == _UNAUTHORIZED:
         cause = Cause.REFUSED
     elif _unwrapped(failed.text).startswith(_RESET):  # grpc derives the code from a reset stream
         cause = _CAUSE_OF_CODE.get(code, Cause.UNKNOWN_ERROR)
@@ -284,12 +286,20 @@ def classify(
     return AttemptError(cause, failure, code, failed.text)
 
 
-def _proxy_outage(failed: AttemptFailed, rpc: Rpc[Any, Any], *, has_served: bool) -> str:
+def _proxy_outage(
+    failed: AttemptFailed, rpc: Rpc[Any, Any], has_served: bool, is_write: bool
+) -> str:
     """Describe a rejection that a proxy also sends after forwarding, or return the empty string."""
     if _unwrapped(failed.text) == REFUSED_STREAM_TEXT:
         return f"{REFUSED_STREAM_TEXT} (REFUSED_STREAM)"
-    if has_served and failed.delivery in (None, Delivery.ANSWERED) and has_lost_route(failed, rpc):
-        return f"the proxy has no route to etcd: {failed.text or failed.code.name}"
+    if failed.delivery not in (None, Delivery.ANSWERED) or not has_lost_route(failed, rpc):
+        return ""
+    response = failed.text or failed.code.name
+    if has_served:
+        return f"the proxy has no route to etcd: {response}"
+    # A read fails at once at a wrong address. A write may have been the first that was forwarded.
+    if is_write:
+        return f"the endpoint is not etcd, or is a proxy with no route to etcd: {response}"
     return ""
 
 
@@ -299,7 +309,7 @@ def http_status(text: str) -> int:
     return int(found[1]) if found else 0
 
 
-def is_missing_page(failed: AttemptFailed) -> bool:
+def _is_missing_page(failed: AttemptFailed) -> bool:
     """Check for a 404 or the like, which a proxy may have translated to Unimplemented."""
     if failed.code is Code.UNIMPLEMENTED:
         return not _NAMES_MISSING_FEATURE.search(failed.text)

@@ -4,14 +4,10 @@ import math
 from typing import Any, Final
 
 from ...balancers.api import DoneInfo, Failure, PickInfo, ProposalDropped, RequestKind
-from ...http2.delivery import Delivery
 from ...protos.errors import PROPOSAL_DROPPED, Code
-from ...protos.etcdserverpb import TxnRequest
-from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE, KV_TXN
+from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE
 from ..channel.targets import reach
-from ..error_handler.classification import is_missing_page
-from ..error_handler.request_kinds import is_write, pick_info_of
-from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
+from ..error_handler.request_kinds import pick_info_of
 from ..error_handler.size_limits import check_size_limit
 from ..errors import ConfigError, InvalidArgument
 from ..metadata import override
@@ -36,24 +32,7 @@ def send(call: Call) -> Flow[Any]:
         return (yield step)
     except AttemptFailed as failed:
         yield from check_size_limit(step, failed, call.time_left)
-        yield from _check_route(step, failed, call)
         raise
-
-
-def _check_route(sent: Send, failed: AttemptFailed, call: Call) -> Flow[None]:
-    """Find out whether a write's 404 at a new address means that there is no etcd behind it."""
-    record, seconds = call.subchannel.record, call.time_left
-    if record.has_served or not is_missing_page(failed) or not is_write(sent.rpc, sent.request):
-        return
-    timeout = sent.timeout_seconds and max(seconds, MIN_ATTEMPT_SECONDS)
-    try:
-        yield Send(sent.subchannel, KV_TXN, TxnRequest(), timeout, sent.metadata)
-    except AttemptFailed as again:
-        if is_missing_page(again):
-            return
-        # The question is still open, so the write may have been applied
-        raise AttemptFailed(Code.UNAVAILABLE, failed.text, Delivery.UNKNOWN) from None
-    record.has_route = True
 
 
 class PickInterceptor(Interceptor):

@@ -14,7 +14,7 @@ from collections import Counter
 from itertools import combinations
 from math import inf
 
-from etcd_pinwheel import Compacted, HistoryLost, NoSpace, NotEtcd, NotSent, Refused
+from etcd_pinwheel import Compacted, HistoryLost, NoSpace, NotSent, Refused
 from tests.support.consistency import history as checker
 from tests.support.consistency.history import Operation, WatchedRevision
 from tests.support.consistency.model import Delete, Put, Read, Txn
@@ -129,7 +129,7 @@ def _check_calls(record, history, prefix):
     for call in record.calls:
         if call.prefix == prefix and call.start <= epoch.end:
             times = applied[_value(call.request)]
-            violations += _check_write(record, call, times)
+            violations += _check_write(call, times)
             operations += _operations(record, history, call, times)
     yield from violations
     if not violations:
@@ -147,16 +147,13 @@ def _value(request):
     return None
 
 
-def _is_not_applied(record, call):
-    """Return whether a call's error promises that. NotEtcd does not before the first response."""
-    if isinstance(call.error, NotEtcd):
-        calls = () if call.app.is_new else record.apps[call.app].calls
-        return any(each.header and each.end < call.start for each in calls)
+def _is_not_applied(call):
+    """Return whether a call's error promises that."""
     return isinstance(call.error, NotSent | Refused)
 
 
-def _check_write(record, call, times):
-    if times and _is_not_applied(record, call):
+def _check_write(call, times):
+    if times and _is_not_applied(call):
         yield Violation("safety.not_applied", call.app, call.start, f"applied, but {call}")
     if times > 1 and call.app.retry != "at_least_once":
         yield Violation("safety.once", call.app, call.start, f"applied {times} times: {call}")
@@ -165,7 +162,7 @@ def _check_write(record, call, times):
 def _operations(record, history, call, times):
     """Return a call's operation, and one with an unknown outcome for each permitted duplicate."""
     epoch = history.epoch
-    if _is_not_applied(record, call) or (not call.error and call.end < epoch.start):
+    if _is_not_applied(call) or (not call.error and call.end < epoch.start):
         return []
     begun = call.app.name, history.renumber(call.request), call.start
     may_repeat = call.app.retry == "at_least_once"

@@ -291,11 +291,12 @@ def test_unusual_but_valid_responses_succeed(case: str, serve: Any, connect: Con
 
 
 @pytest.mark.parametrize("status", ["401", "403", "404", "405", "415"])
-def test_a_web_servers_rejection_raises_refused(status: str, serve: Any, connect: Connect) -> None:
+def test_only_status_401_proves_that_a_write_was_rejected(
+    status: str, serve: Any, connect: Connect
+) -> None:
     server = serve(Script((headers((":status", status), ended=True),)))
-    error = sent_once(server.endpoint, connect)
-    assert (error.cause, error.may_have_been_applied) == (Cause.REFUSED, False)
-    assert issubclass(error_class(error), Refused)
+    with pytest.raises(Refused if status == "401" else OutcomeUnknown):
+        connect([server.endpoint], **PATIENT).put("k", "v", timeout=WAIT_SECONDS)
 
 
 def test_a_proxys_upstream_error_is_classified_per_transport(
