@@ -4,7 +4,8 @@ from pathlib import Path
 
 import click
 
-from ...client.errors import EtcdError
+from ...base.text.escaping import escape_line
+from ...client.errors import Corrupt, EtcdError, LearnerCannotServe, NoLeader
 from ..exits import NOT_SAVED, Failure, error_message, file_error_message
 from ..flags import FILE, INT64, Verb, Verbs
 from ..output import stderr
@@ -25,9 +26,17 @@ def snapshot() -> None:
 
 @snapshot.command(cls=Verb)
 @click.argument("words", nargs=-1, type=FILE, metavar="FILE")
+@click.option(
+    "--allow-stale",
+    is_flag=True,
+    help="Accept a snapshot that may lack acknowledged writes, as from a member without a quorum.",
+)
 @with_session
-def save(session: Session, words: tuple[str, ...]) -> None:
+def save(session: Session, words: tuple[str, ...], allow_stale: bool) -> None:
     """Save a snapshot of a member's database.
+
+    The snapshot has every write that was acknowledged before the command started. A member that
+    cannot prove this, because it has no quorum or is a learner, is skipped.
 
     FILE appears only after the snapshot is complete and its checksum is verified. There is no
     timeout unless --command-timeout is set.
@@ -45,8 +54,11 @@ def save(session: Session, words: tuple[str, ...]) -> None:
         timeout = session.flags.get("command_timeout")
         try:
             saved = session.etcd.maintenance.snapshot(
-                path, progress=report_progress, timeout=timeout
+                path, progress=report_progress, allow_stale=allow_stale, timeout=timeout
             )
+        except (NoLeader, LearnerCannotServe, Corrupt) as error:  # their advice names the flag
+            message = escape_line(error.explanation)
+            raise Failure(f"snapshot not saved: {message}", NOT_SAVED) from error
         except EtcdError as error:
             raise Failure(f"snapshot not saved: {error_message(error)}", NOT_SAVED) from error
         except OSError as error:

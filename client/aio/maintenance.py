@@ -8,7 +8,7 @@ from ..endpoints import PathLike
 from ..operations import maintenance
 from ..operations.maintenance import Alarm, Hash, HashKV, Status
 from ..operations.members import MemberLike
-from ..operations.snapshot import Snapshot, SnapshotProgress
+from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
 from . import snapshot
 from .drivers.core import AsyncCore
 
@@ -180,22 +180,26 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         *,
         endpoint: str | None = None,
         progress: SnapshotProgress | None = None,
+        allow_stale: bool = False,
         timeout: Duration | None = None,
     ) -> Snapshot:
-        """Save a member's snapshot to a file.
+        """Save a snapshot to a file. It has every write that was acknowledged before the call.
 
         The data is written to ``<path>.part``, which is renamed once the snapshot is complete and
         its SHA-256 trailer is verified. The file keeps the trailer, as ``etcdutl snapshot restore``
         expects. A failed download leaves no file behind.
 
-        The client fails over to other endpoints until the first byte arrives. After that, a broken
-        stream is an error, because a snapshot captures one member at one point in time.
+        A member must first prove with a linearizable read that it is current. The client fails over
+        to other endpoints until the first byte arrives. After that, a broken stream is an error,
+        because a snapshot captures one member at one point in time.
 
         Args:
             path: The destination file. An existing file is replaced.
             endpoint: Member to query, as one of the client's endpoints. None lets the balancer pick
                 one.
             progress: Callback that receives ``(received_bytes, remaining_bytes)`` after each chunk.
+            allow_stale: Whether to accept a snapshot that may lack acknowledged writes, such as
+                that of a learner or of a member without a quorum.
             timeout: Total timeout in seconds. With None, the download must start within the
                 client's ``timeout`` and then has no time limit.
 
@@ -204,24 +208,36 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
 
         Raises:
             SnapshotCorrupt: The snapshot is truncated or its digest does not match.
+            NoLeader: No member has a quorum. This can also show as ``TimedOut``.
+            StaleRead: A proxy sent the request to a member that is behind.
             ConnectionLost: The stream broke during the download.
             FileExistsError: Another snapshot is being written to the same path.
             OSError: The file cannot be written, for example because the disk is full.
         """
         return await snapshot.save(
-            self._core, path, endpoint=endpoint, progress=progress, timeout=timeout
+            self._core,
+            path,
+            endpoint=endpoint,
+            progress=progress,
+            allow_stale=allow_stale,
+            timeout=timeout,
         )
 
     def snapshot_chunks(
-        self, *, endpoint: str | None = None, timeout: Duration | None = None
+        self,
+        *,
+        endpoint: str | None = None,
+        allow_stale: bool = False,
+        timeout: Duration | None = None,
     ) -> AsyncGenerator[bytes]:
         """Stream a member's snapshot, for example to upload it without a temporary file.
 
-        Failover works as in :meth:`snapshot`.
+        The proof that the member is current, and failover, work as in :meth:`snapshot`.
 
         Args:
             endpoint: Member to query, as one of the client's endpoints. None lets the balancer pick
                 one.
+            allow_stale: Whether to accept a snapshot that may lack acknowledged writes.
             timeout: Total timeout in seconds. With None, the download must start within the
                 client's ``timeout`` and then has no time limit.
 
@@ -231,6 +247,11 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         Raises:
             SnapshotCorrupt: The snapshot is truncated or its digest does not match. This is raised
                 only after the last chunk.
+            NoLeader: No member has a quorum. This can also show as ``TimedOut``.
+            StaleRead: A proxy sent the request to a member that is behind. This is raised only
+                after the last chunk.
             ConnectionLost: The stream broke during the download.
         """
-        return snapshot.verified_chunks(self._core, endpoint, timeout)
+        return snapshot.verified_chunks(
+            self._core, SnapshotReceiver(), endpoint, allow_stale, timeout
+        )

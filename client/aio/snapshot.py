@@ -8,8 +8,10 @@ from typing import Final
 from ...protos.etcdserverpb import SnapshotRequest
 from ...protos.rpcs import MAINTENANCE_SNAPSHOT
 from ..arguments import Duration
+from ..errors import CallError
 from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
+from ..operations.snapshot_freshness import FreshnessCheck
 from ..runtime.async_waiting import run_blocking
 from .drivers.core import AsyncCore
 from .drivers.server_stream import responses
@@ -22,42 +24,49 @@ async def save(
     core: AsyncCore,
     path: str | os.PathLike[str],
     *,
-    endpoint: str | None = None,
-    progress: SnapshotProgress | None = None,
-    timeout: Duration | None = None,
+    endpoint: str | None,
+    progress: SnapshotProgress | None,
+    allow_stale: bool,
+    timeout: Duration | None,
 ) -> Snapshot:
     """Save a member's snapshot to a file. See ``AsyncMaintenance.snapshot``."""
     receiver = SnapshotReceiver()
     block = bytearray()
     with PartialFile(path) as file:
-        async with aclosing(
-            responses(
-                core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive
-            )
-        ) as blobs:
-            async for blob in blobs:
+        chunks = verified_chunks(core, receiver, endpoint, allow_stale, timeout)
+        async with aclosing(chunks):  # type: ignore[type-var, unused-ignore]
+            async for blob in chunks:
                 block += blob
                 if len(block) >= WRITE_BYTES:
                     await run_blocking(file.write, bytes(block))
                     block.clear()
                 if progress is not None:
                     progress(receiver.received_bytes, receiver.remaining_bytes)
-        snapshot = receiver.finish()
         await run_blocking(file.write, bytes(block))
         await run_blocking(file.commit)
-    return snapshot
+    return receiver.finish()
 
 
 async def verified_chunks(
-    core: AsyncCore, endpoint: str | None, timeout: Duration | None
+    core: AsyncCore,
+    receiver: SnapshotReceiver,
+    endpoint: str | None,
+    allow_stale: bool,
+    timeout: Duration | None,
 ) -> AsyncGenerator[bytes]:
-    """Yield a snapshot's chunks, then raise SnapshotCorrupt if the digest does not match."""
-    receiver = SnapshotReceiver()
-    async with aclosing(
-        responses(
-            core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive
-        )
-    ) as blobs:
-        async for blob in blobs:
-            yield blob
+    """Yield a snapshot's chunks, then raise if the snapshot is corrupt or stale."""
+    freshness = FreshnessCheck()
+    prepare = None if allow_stale else freshness.prepare  # without the read, it requires nothing
+    blobs = responses(
+        core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive, prepare
+    )
+    try:
+        async with aclosing(blobs):
+            async for blob in blobs:
+                freshness.receive(blob)
+                yield blob
+    except CallError as error:
+        freshness.explain(error)
+        raise
     receiver.finish()
+    freshness.finish()

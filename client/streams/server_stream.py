@@ -4,7 +4,8 @@ The responses show one member at one moment, so a stream that breaks later canno
 """
 
 import math
-from typing import Any, Final
+from collections.abc import Callable
+from typing import Any, Final, TypeAlias
 
 from google.protobuf.message import Message
 
@@ -30,7 +31,7 @@ from ..errors import (
 )
 from ..interceptors.caller import Caller
 from ..runtime.clock import monotonic
-from ..runtime.flow import AttemptFailed, Flow, Sleep
+from ..runtime.flow import AttemptFailed, Flow, Metadata, Sleep
 from .attempt import StreamAttempt
 
 _TRY_ELSEWHERE: Final = (
@@ -44,7 +45,13 @@ _TRY_ELSEWHERE: Final = (
 BEGIN_SHARE: Final = 0.4
 """The share of the remaining time that an endpoint gets to respond, if there are others to try."""
 MIN_BEGIN_SECONDS: Final = 0.2
+MAX_PREPARE_SECONDS: Final = 30.0
+"""The limit for a stream without a timeout."""
 _NOT_BEGUN: Final = AttemptFailed(Code.DEADLINE_EXCEEDED, "no response arrived in time")
+
+Prepare: TypeAlias = Callable[[Subchannel, Metadata, float], Flow[Metadata]]
+"""A step before each attempt, with a time limit in seconds. It returns the stream's metadata, or
+fails the attempt with AttemptFailed."""
 
 
 class ServerStreamAttempt(StreamAttempt):
@@ -107,6 +114,11 @@ class ServerStreamSource:
         left = max(MIN_BEGIN_SECONDS, self._begin_by - monotonic())
         is_only_one = self._endpoint is not None or self._caller.channel.size < 2
         return left if is_only_one else max(MIN_BEGIN_SECONDS, BEGIN_SHARE * left)
+
+    @property
+    def prepare_seconds(self) -> float:
+        """How long :data:`Prepare` may take. Behind a proxy, a retry can reach another member."""
+        return min(max(MIN_BEGIN_SECONDS, BEGIN_SHARE * self._left_to_begin), MAX_PREPARE_SECONDS)
 
     @property
     def is_picked(self) -> bool:

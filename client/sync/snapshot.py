@@ -9,8 +9,10 @@ from typing import Final
 from ...protos.etcdserverpb import SnapshotRequest
 from ...protos.rpcs import MAINTENANCE_SNAPSHOT
 from ..arguments import Duration
+from ..errors import CallError
 from ..operations.partial_file import PartialFile
 from ..operations.snapshot import Snapshot, SnapshotProgress, SnapshotReceiver
+from ..operations.snapshot_freshness import FreshnessCheck
 from ..runtime.waiting import run_blocking
 from .drivers.core import SyncCore
 from .drivers.server_stream import responses
@@ -23,45 +25,52 @@ def save(
     core: SyncCore,
     path: str | os.PathLike[str],
     *,
-    endpoint: str | None = None,
-    progress: SnapshotProgress | None = None,
-    timeout: Duration | None = None,
+    endpoint: str | None,
+    progress: SnapshotProgress | None,
+    allow_stale: bool,
+    timeout: Duration | None,
 ) -> Snapshot:
     """Save a member's snapshot to a file. See ``Maintenance.snapshot``."""
     receiver = SnapshotReceiver()
     block = bytearray()
     with PartialFile(path) as file:
-        with closing(
-            responses(
-                core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive
-            )
-        ) as blobs:
-            for blob in blobs:
+        chunks = verified_chunks(core, receiver, endpoint, allow_stale, timeout)
+        with closing(chunks):  # type: ignore[type-var, unused-ignore]
+            for blob in chunks:
                 block += blob
                 if len(block) >= WRITE_BYTES:
                     run_blocking(file.write, bytes(block))
                     block.clear()
                 if progress is not None:
                     progress(receiver.received_bytes, receiver.remaining_bytes)
-        snapshot = receiver.finish()
         run_blocking(file.write, bytes(block))
         run_blocking(file.commit)
-    return snapshot
+    return receiver.finish()
 
 
 def verified_chunks(
-    core: SyncCore, endpoint: str | None, timeout: Duration | None
+    core: SyncCore,
+    receiver: SnapshotReceiver,
+    endpoint: str | None,
+    allow_stale: bool,
+    timeout: Duration | None,
 ) -> Iterator[bytes]:
-    """Yield a snapshot's chunks, then raise SnapshotCorrupt if the digest does not match."""
-    receiver = SnapshotReceiver()
-    with closing(
-        responses(
-            core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive
-        )
-    ) as blobs:
-        for blob in blobs:
-            yield blob
+    """Yield a snapshot's chunks, then raise if the snapshot is corrupt or stale."""
+    freshness = FreshnessCheck()
+    prepare = None if allow_stale else freshness.prepare  # without the read, it requires nothing
+    blobs = responses(
+        core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive, prepare
+    )
+    try:
+        with closing(blobs):
+            for blob in blobs:
+                freshness.receive(blob)
+                yield blob
+    except CallError as error:
+        freshness.explain(error)
+        raise
     receiver.finish()
+    freshness.finish()
 
 
 __generated__ = True  # for runtime/reentrancy.py

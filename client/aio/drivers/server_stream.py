@@ -8,7 +8,7 @@ from google.protobuf.message import Message
 from ....protos.rpc import Rpc
 from ...arguments import Duration
 from ...runtime.flow import AttemptFailed
-from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
+from ...streams.server_stream import Prepare, ServerStreamAttempt, ServerStreamSource
 from .core import AsyncCore
 
 
@@ -19,6 +19,7 @@ async def responses[Request: Message, Reply: Message, T](
     endpoint: str | None,
     timeout: Duration | None,
     convert: Callable[[Reply], T],
+    prepare: Prepare | None = None,
 ) -> AsyncGenerator[T]:
     """Yield the converted responses of the first endpoint that starts to send them."""
     core.begin()
@@ -27,13 +28,17 @@ async def responses[Request: Message, Reply: Message, T](
         attempt = ServerStreamAttempt(core.caller, rpc)
         subchannel = await core.run(source.pick(attempt))
         failed: AttemptFailed | None = None
-        loop = asyncio.get_running_loop()
-        timer = loop.call_later(source.begin_seconds, attempt.cancel_unless_begun)
+        timer: asyncio.TimerHandle | None = None
         try:
             attempt.attach(subchannel, attempt.cancel_if_client_closed, picked=source.is_picked)
+            metadata = attempt.metadata()
+            if prepare is not None:
+                metadata = await core.run(prepare(subchannel, metadata, source.prepare_seconds))
+            loop = asyncio.get_running_loop()
+            timer = loop.call_later(source.begin_seconds, attempt.cancel_unless_begun)
             attempt.stream = stream = subchannel.connection.stream(
                 rpc,
-                attempt.metadata(),
+                metadata,
                 source.left_seconds,
                 only=request,
             )
@@ -44,7 +49,8 @@ async def responses[Request: Message, Reply: Message, T](
         except AttemptFailed as error:
             failed = attempt.own_failure or error.with_traceback(None)
         finally:
-            timer.cancel()
+            if timer is not None:
+                timer.cancel()
             attempt.cancel()
             attempt.stream = stream = None  # a reference would keep the gRPC channel alive
             ended = attempt.finish(failed)

@@ -10,7 +10,7 @@ from ...runtime.daemon import Timer
 from ...runtime.flow import AttemptFailed
 from ...runtime.interrupts import ShieldedGenerator
 from ...runtime.threads import wait_seconds
-from ...streams.server_stream import ServerStreamAttempt, ServerStreamSource
+from ...streams.server_stream import Prepare, ServerStreamAttempt, ServerStreamSource
 from .core import SyncCore
 
 
@@ -21,9 +21,10 @@ def responses[Request: Message, Reply: Message, T](
     endpoint: str | None,
     timeout: Duration | None,
     convert: Callable[[Reply], T],
+    prepare: Prepare | None = None,
 ) -> ShieldedGenerator[T]:
     """Yield the converted responses of the first endpoint that starts to send them."""
-    steps = _responses(core, rpc, request, endpoint, timeout, convert)
+    steps = _responses(core, rpc, request, endpoint, timeout, convert, prepare)
     return ShieldedGenerator(steps, core.runtime.environment)
 
 
@@ -34,6 +35,7 @@ def _responses[Request: Message, Reply: Message, T](
     endpoint: str | None,
     timeout: Duration | None,
     convert: Callable[[Reply], T],
+    prepare: Prepare | None,
 ) -> Generator[T]:
     core.begin()
     source = ServerStreamSource(core.caller, rpc, endpoint, timeout)
@@ -41,12 +43,16 @@ def _responses[Request: Message, Reply: Message, T](
         attempt = ServerStreamAttempt(core.caller, rpc)
         subchannel = core.run(source.pick(attempt))
         failed: AttemptFailed | None = None
-        timer = Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)
+        timer: Timer | None = None
         try:
             attempt.attach(subchannel, attempt.cancel_if_client_closed, picked=source.is_picked)
+            metadata = attempt.metadata()
+            if prepare is not None:
+                metadata = core.run(prepare(subchannel, metadata, source.prepare_seconds))
+            timer = Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)
             attempt.stream = stream = subchannel.connection.stream(
                 rpc,
-                attempt.metadata(),
+                metadata,
                 source.left_seconds,
                 only=request,
             )
@@ -58,10 +64,10 @@ def _responses[Request: Message, Reply: Message, T](
         except AttemptFailed as error:
             failed = attempt.own_failure or error.with_traceback(None)
         finally:
-            timer.cancel()
             attempt.cancel()
             ended = attempt.finish(failed)
-            _stop(timer)
+            if timer is not None:
+                _stop(timer)
         if ended is None:
             return
         core.run(source.prepare_retry(ended, request, attempt.has_begun))

@@ -8,8 +8,8 @@ from typing import Any
 import grpc
 import pytest
 
-from etcd_pinwheel.protos.etcdserverpb import SnapshotRequest, SnapshotResponse
-from etcd_pinwheel.protos.rpcs import MAINTENANCE_SNAPSHOT
+from etcd_pinwheel.protos.etcdserverpb import RangeResponse, SnapshotRequest, SnapshotResponse
+from etcd_pinwheel.protos.rpcs import KV_RANGE, MAINTENANCE_SNAPSHOT
 
 Connect = Callable[..., Any]
 
@@ -26,6 +26,10 @@ class Forger(grpc.GenericRpcHandler):
         self.refusals = refusals
 
     def service(self, details: Any) -> Any:
+        if details.method == KV_RANGE.path:
+            return grpc.unary_unary_rpc_method_handler(
+                lambda *_: RangeResponse(), response_serializer=RangeResponse.SerializeToString
+            )
         if details.method != MAINTENANCE_SNAPSHOT.path:
             return None
         return grpc.unary_stream_rpc_method_handler(

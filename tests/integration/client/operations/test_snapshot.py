@@ -73,6 +73,15 @@ def test_etcdutl_accepts_the_file(filled: LocalMember, connect: Connect, tmp_pat
 
 
 @pytest.mark.process
+def test_a_compacted_deletion_counts_as_the_latest_revision(own_server, connect):
+    client = connect([own_server.endpoint], timeout=WAIT_SECONDS)
+    client.put("k", "v")
+    client.compact(client.delete("k").revision, physical=True)
+    client.maintenance.defragment(own_server.endpoint)
+    assert list(client.maintenance.snapshot_chunks())
+
+
+@pytest.mark.process
 def test_a_stream_that_breaks_leaves_no_file(
     filled: LocalMember, connect: Connect, tmp_path: Path
 ) -> None:

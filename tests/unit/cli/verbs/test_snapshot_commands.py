@@ -7,6 +7,9 @@ import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.base.extras import install
+from etcd_pinwheel.client.operations.snapshot_freshness import FreshnessCheck
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
+from etcd_pinwheel.protos.errors import NO_LEADER
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.skips import not_applicable
 
@@ -29,6 +32,19 @@ def test_save_restore_and_defragment(pinwheel, tmp_path):
         assert etcd.get("color").value == b"blue"
         busy = pinwheel("defrag", "--data-dir", data)
         assert (busy.code, "in use by another process" in busy.err) == (1, True)
+
+
+def test_save_without_a_quorum_needs_the_flag(pinwheel, tmp_path, monkeypatch):
+    def no_leader(*_):
+        raise AttemptFailed(NO_LEADER.code, NO_LEADER.text)
+
+    monkeypatch.setattr(FreshnessCheck, "prepare", no_leader)
+    saved = tmp_path / "saved"
+    result = pinwheel("snapshot", "save", saved, "--command-timeout=300ms")
+    assert (result.code, saved.exists()) == (5, False)
+    assert "no leader" in result.err
+    assert "--allow-stale" in result.err
+    assert pinwheel("snapshot", "save", "--allow-stale", saved).code == 0
 
 
 @not_applicable(not hasattr(os, "mkfifo"), "needs named pipes")
