@@ -484,7 +484,7 @@ class AsyncClient(AsyncNamespace):
         await self._core.join()  # last, because a stream's login ends only with its connection
 
     async def __aenter__(self) -> Self:
-        self._runtime.begin()
+        await self._runtime.enter()
         return self
 
     async def __aexit__(

@@ -484,7 +484,7 @@ class Client(Namespace):
         self._core.join()  # last, because a stream's login ends only with its connection
 
     def __enter__(self) -> Self:
-        self._runtime.begin()
+        self._runtime.enter()
         return self
 
     def __exit__(

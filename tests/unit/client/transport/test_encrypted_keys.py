@@ -112,7 +112,7 @@ async def test_the_event_loop_never_decrypts(tmp_path, decryptions, transport, r
 async def test_entering_a_client_reports_a_wrong_password(tmp_path, transport, refusing):
     client = AsyncClient(refusing, transport=transport, **issue(tmp_path) | {"key_password": "no"})
     with pytest.raises(ConfigError, match=r"mine\.key cannot be decrypted; check key_password"):
-        await client._runtime.enter()
+        await client.__aenter__()
 
 
 def test_a_lack_of_file_descriptors_is_not_remembered(tmp_path, refusing, logged):
