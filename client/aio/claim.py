@@ -491,7 +491,7 @@ def acquire_timeout_error(
     text = f"could not acquire {queue.name!r} within {waited_seconds:g} s"
     if holder:
         text += f": held by {holder.key.decode(errors='replace')!r} on lease {holder.lease:x}"
-        if holder.value:
+        if holder.value and queue.is_claim(holder):  # another key's value may be a secret
             text += f" with value {holder.value[:MAX_SHOWN_BYTES]!r}"
     error = WaitTimedOut(text)
     error.holder = holder

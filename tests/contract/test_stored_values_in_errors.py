@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 import pytest
 from pydantic import BaseModel, Field, ValidationError
 
-from etcd_pinwheel import InvalidArgument, KeyValue, SettingsError
+from etcd_pinwheel import InvalidArgument, KeyValue, SettingsError, WaitTimedOut
 from etcd_pinwheel.client.recipes.configuration.release import Pointer, Release, SettingsUser
 from etcd_pinwheel.client.recipes.discovery.catalog import Catalog
 from etcd_pinwheel.client.recipes.discovery.formats import FORMATS, format_of
@@ -112,3 +112,12 @@ def test_registrations(name):
     for number, value in enumerate(VALUES):
         catalog.put(KeyValue(f"{catalog.prefix}{number}".encode(), value, 1, 1, 1, 1))
     assert SECRET.decode() not in str(catalog.unreadable)
+
+
+def test_a_lock_quotes_only_the_value_of_a_claim(etcd):
+    etcd.put("db/password", SECRET)
+    with pytest.raises(WaitTimedOut, match="held by 'db/password'") as caught:
+        etcd.lock("db", timeout=0).open()
+    assert_keeps_secret(caught.value)
+    with etcd.lock("door", value="me"), pytest.raises(WaitTimedOut, match="with value b'me'"):
+        etcd.lock("door", timeout=0).open()
