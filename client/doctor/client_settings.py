@@ -110,10 +110,21 @@ def _related_settings(config: Config) -> Iterator[Finding]:
         )
 
 
+def _has_certificate(config: Config) -> bool:
+    own = (each.tls.cert for each in config.endpoints if each.tls)
+    return config.cert is not None or any(own)
+
+
 def _user(config: Config, seen: Observations) -> Iterator[Finding]:
     if seen.auth_error and config.token is not None:
         yield problem(
             "The cluster rejected the token.", "{reason}", "Get a new one.", reason=seen.auth_error
+        )
+    elif seen.auth_error and config.username is None and _has_certificate(config):
+        yield problem(
+            "The client certificate names no user.",
+            "etcd takes the user from its common name only with --client-cert-auth.",
+            "Start the members with that flag and check the common name, or pass --user NAME.",
         )
     elif seen.auth_error and config.username is None:
         yield problem(

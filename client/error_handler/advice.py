@@ -7,7 +7,12 @@ from typing import Final, NamedTuple
 from google.protobuf.message import Message
 
 from ...protos import etcdserverpb as pb
-from ...protos.errors import PERMISSION_DENIED, STORE_PERMISSION_DENIED
+from ...protos.errors import (
+    PERMISSION_DENIED,
+    STORE_PERMISSION_DENIED,
+    STORE_USER_EMPTY,
+    USER_EMPTY,
+)
 from ..errors import CallError, LeaseNotFound, PermissionDenied, Unauthenticated
 from ..keys import FROM_KEY, prefix_end
 
@@ -42,6 +47,18 @@ def advice_on(request: Message, error: CallError) -> str:
     ):
         return "the password ends with a newline; strip it if it was read from a file"
     return ""
+
+
+def explain_missing_user(error: Exception) -> None:
+    """Add a hint if etcd has found no user in the request of a client with only a certificate."""
+    if isinstance(error, Unauthenticated) and error.text in (
+        USER_EMPTY.text,
+        STORE_USER_EMPTY.text,
+    ):
+        error.advice = (
+            "the client certificate names a user only if it has a common name"
+            " and etcd runs with --client-cert-auth"
+        )
 
 
 def marker_advice(prefix: bytes) -> str:

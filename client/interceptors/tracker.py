@@ -9,6 +9,7 @@ from ...protos.errors import Code
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..channel.channel import Channel
 from ..channel.subchannel import Subchannel
+from ..error_handler.advice import explain_missing_user
 from ..error_handler.classification import OVERDUE, AttemptError, Cause, classify
 from ..error_handler.decision import (
     IDEMPOTENT_WRITES,
@@ -119,6 +120,9 @@ class AttemptTracker:
         error = channel.closed or channel.guard.explain(failure, now, is_read=is_read)
         if isinstance(error, NotSent) and self.channel.balancer_error is not None:
             error.__cause__ = self.channel.balancer_error
+        last = channel.pool.current.get(state.last_endpoint or "")
+        if channel.login is None and last and channel.checks.has_certificate(last):
+            explain_missing_user(error)
         return error
 
     def wrong_cluster(self, state: CallState, conflict: str, now: float) -> EtcdError:

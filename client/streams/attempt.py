@@ -70,6 +70,7 @@ class StreamAttempt:
             missing_bytes=self.stream.missing_bytes,
             has_proxy=subchannel.has_proxy,
             profile=subchannel.info.profile,
+            has_certificate=channel.checks.has_certificate(subchannel),
         )
 
     def read_member_id(self, timeout_seconds: float, then: Callable[[int], None]) -> None:

@@ -231,6 +231,8 @@ class StreamView(NamedTuple):
     profile: Profile = Profile.ETCD
     """The kind of server that the connection's checks have found."""
     throttle: Throttle = Throttle()
+    has_certificate: bool = False
+    """Whether the connection presents a client certificate."""
 
     def allows_stream(self, waited_seconds: float) -> bool:
         """Ask the budget for another stream, because the last one was silent for this long."""

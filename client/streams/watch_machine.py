@@ -19,7 +19,7 @@ from typing import Final
 
 from ...protos.etcdserverpb import ResponseHeader, WatchCancelRequest, WatchRequest, WatchResponse
 from ...protos.rpcs import WATCH_WATCH
-from ..error_handler.advice import explain_denial
+from ..error_handler.advice import explain_denial, explain_missing_user
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import CallError, HistoryLost, PermissionDenied, Unauthenticated
 from ..server_profile import Profile
@@ -420,6 +420,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             watcher.must_share = True
             self._enqueue(watcher, now, is_new=not watcher.created)
         elif not self._has_password:
+            if self.view.has_certificate:
+                explain_missing_user(error)
             self._end(watcher, error)
         elif is_about_token(error) and (
             self._survives(watcher, error) or watcher.token_rejections.add(now)

@@ -70,9 +70,17 @@ class Checks:
             self.logins = login_check.LoginChecks(dispatcher, budget, ready, self._check_quorum)
             login.is_stuck = self.logins.is_stuck
             readable = readable_key.ReadableKey(login, dispatcher)
-        self._shared = dispatcher, has_certificate, login, readable
+        self._has_certificate = has_certificate
+        self._shared = login, readable
         self._last_seconds = 0.0
         self._asked_if_proxy: set[str] = set()
+
+    def has_certificate(self, subchannel: Subchannel) -> bool:
+        """Return whether a connection presents a client certificate."""
+        endpoint = subchannel.endpoint
+        if endpoint.tls is not None:
+            return endpoint.tls.cert is not None
+        return endpoint.secure and self._has_certificate
 
     def start[T](
         self,
@@ -84,7 +92,9 @@ class Checks:
         quick_tries: int = QUICK_TRIES,
     ) -> None:
         """Run a check, and pass its result to ``then``. ``failed`` builds it if it cannot start."""
-        flow = check(Requests(subchannel, seconds, *self._shared))
+        has_certificate = self.has_certificate(subchannel)
+        requests = Requests(subchannel, seconds, self._dispatcher, has_certificate, *self._shared)
+        flow = check(requests)
         flow = wrap_steps(flow, partial(self._execute, subchannel, quick_tries))
         if self.tokens:
             flow = self.tokens.guard(flow)

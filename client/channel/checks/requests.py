@@ -33,6 +33,7 @@ class Requests(NamedTuple):
     """The timeout of each request."""
     dispatcher: Dispatcher
     has_certificate: bool
+    """Whether the connection presents a client certificate."""
     login: "Login | None" = None
     readable: "ReadableKey | None" = None
 
@@ -136,9 +137,7 @@ class Requests(NamedTuple):
         yield from self._read(metadata, token)
 
     def _names_user(self, token: Token | None) -> bool:
-        endpoint = self.subchannel.endpoint
-        has_certificate = endpoint.tls.cert is not None if endpoint.tls else self.has_certificate
-        return bool(_metadata(token)) or (endpoint.secure and has_certificate)
+        return bool(_metadata(token)) or self.has_certificate
 
 
 def is_from_learner(failed: AttemptFailed) -> bool:
