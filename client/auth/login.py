@@ -162,6 +162,10 @@ class Login:
         if self.token_for(connection) is None:
             self._detach(self.session.begin_for_check(self._clock()))
 
+    def renew_empty_token(self) -> None:
+        """Log in again if authentication was disabled at the last login."""
+        self._detach(self.session.begin_while_disabled(self._clock()))
+
     def await_briefly(self) -> Flow[None]:
         """Log in if there is no valid token, and wait briefly for the result."""
         if self._unexpired_token() is None:
@@ -252,3 +256,5 @@ class Login:
     def _end(self, attempt: Attempt, outcome: Token | BaseException | None) -> None:
         self.session.end(attempt, outcome)
         self._dispatcher.announce()
+        if self.session.is_disabled or not attempt.is_for_call:
+            self._dispatcher.run()  # certificate_user.py acts on an empty token, and on its end

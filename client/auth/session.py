@@ -12,6 +12,8 @@ share the current login, and it outlives the call that started it. The client lo
    backs off, and stops while a fixed password is wrong.
 4. While a password from a file or function is rejected after it has worked, and calls are waiting.
    The client keeps reading it. A changed password is sent at once, and the same one backs off.
+5. While a client with a certificate has no other way to learn that authentication has been enabled
+   (channel/checks/certificate_user.py).
 
 One login bypasses the session. If ``metadata`` has an ``authorization`` header for a gateway, etcd
 rejects every request without a token. A new connection then has to log in for its cluster ID check.
@@ -112,6 +114,12 @@ class Session:
         rejection = self._rejection
         return rejection if rejection and rejection.error._is_rotating else None
 
+    @property
+    def is_disabled(self) -> bool:
+        """Whether the token is empty, because its login has found authentication disabled."""
+        token = self.token
+        return token is not None and not token.metadata
+
     # Starting a login. Each method returns None if no new login is due.
 
     def begin_for_call(self, now: float, stuck: Attempt | None = None) -> Attempt | None:
@@ -139,6 +147,11 @@ class Session:
             if self.rotation is None:  # or else sending the password advances the backoff
                 self._back_off(now, is_new_problem=now > self._retry_at(IDLE_FACTOR**2))
             return self._begin(now)
+
+    def begin_while_disabled(self, now: float) -> Attempt | None:
+        """Apply case 5."""
+        with self._lock:
+            return self._begin(now) if self.is_disabled and not self.attempt else None
 
     def check_password(self, password: str, now: float) -> None:
         """Apply case 4: raise the last rejection if it is too early to send this password."""
@@ -172,6 +185,8 @@ class Session:
                 self._back_off(now, is_new_problem=True)
             error._is_rotating = self._can_rotate and self._renew_below_seconds is not None
             self._rejection = _Rejection(error, password, now)
+            if self.is_disabled:  # calls must not continue as the user of a certificate
+                self.token = None
 
     def end(self, attempt: Attempt, outcome: Token | BaseException | None) -> None:
         """Finish a login. One that a signal handler has suspended ends twice, first with None."""
