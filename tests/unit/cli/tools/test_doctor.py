@@ -100,7 +100,7 @@ def test_a_proxy_that_rejects_everything_is_a_problem(pinwheel, code, text, expe
     assert "root role" not in ended.out
 
 
-@pytest.mark.parametrize("transport", ["http2"])
+@pytest.mark.parametrize("transport", ["http2", "grpcio"])
 def test_a_status_without_a_message_is_described(transport):
     with (
         scripted(Script((refusal(Code.UNIMPLEMENTED.value, ""),))) as proxy,

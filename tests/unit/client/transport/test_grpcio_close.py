@@ -33,6 +33,7 @@ async def test_close_ends_a_watcher_that_is_never_notified(closed_earlier, monke
             await eventually_async(lambda: any(each.handle is None for each in watchers))
         await asyncio.wait_for(etcd.close(), TIMEOUT_SECONDS)
     assert {task.done() for task in watchers.values()} == {True}
+    assert references, "or freeing the last channel would wait for the pending watch"
 
 
 def test_threads_that_inherit_their_context():
