@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from ...client.advertised import usable_endpoints
+from ...client.channel.plaintext import usable_endpoints
 from ...client.config import Config
 from ...client.endpoints import Endpoint, is_connection_url
 from ...client.errors import EtcdError

@@ -1,16 +1,16 @@
-"""The rule that a secret leaves the machine in plaintext only with the application's consent.
+"""The rules about plaintext: TLS is never dropped, and a secret needs the application's consent.
 
-The consent is an endpoint's explicit ``http://``. Discovery gives the endpoints that it finds the
-same mark only if the application has consented, so the rule needs to look at nothing else.
+The consent is an endpoint's explicit ``http://``. A URL that a server advertises is not the
+application's choice, so a discovered endpoint gets that mark only by inheriting it.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from typing import Final
 
 from ...base import environment
 from ..config import Config
-from ..endpoints import Endpoint, is_local
+from ..endpoints import Endpoint, is_local, with_plaintext_consent
 from ..errors import ConfigError
 from ..metadata import MetadataValue
 lazy from ..config_sources.proxy import parse_proxy
@@ -92,6 +92,33 @@ class PlaintextGuard:
         if endpoint.scheme_given or endpoint.secure:
             return False
         return self._is_proxied or not is_local(endpoint.url)
+
+
+def usable_endpoints(
+    urls: Iterable[str], known: Collection[Endpoint], *, has_tls: bool = False
+) -> list[Endpoint]:
+    """Return the endpoints for a member's client URLs, without those that would drop TLS.
+
+    A known endpoint stays as it is. A new one must use TLS if any known one does, and consents to
+    plaintext only if a known one does. Invalid URLs are skipped.
+
+    Args:
+        urls: The advertised URLs.
+        known: The endpoints that the application chose, or that were derived from those.
+        has_tls: Whether the client has TLS settings that apply to all endpoints.
+    """
+    by_url = {each.url: each for each in known}
+    requires_tls = has_tls or any(each.secure for each in known)
+    has_consent = any(each.scheme_given and each.url.startswith("http:") for each in known)
+    usable = []
+    for url in urls:
+        with suppress(ConfigError):
+            endpoint = Endpoint(url)
+            if endpoint.url in by_url:
+                usable.append(by_url[endpoint.url])
+            elif endpoint.secure or not requires_tls:
+                usable.append(with_plaintext_consent(endpoint, has_consent))
+    return usable
 
 
 def secret_of(config: Config) -> str | None:

@@ -23,10 +23,10 @@ from typing import Any, Final
 from ...protos.errors import Code
 from ...protos.etcdserverpb import StatusRequest, StatusResponse
 from ...protos.rpcs import MAINTENANCE_STATUS
-from ..advertised import usable_endpoints
 from ..arguments import Duration
 from ..channel.endpoint_set import EndpointSet
 from ..channel.endpoint_view import ConnectivityState
+from ..channel.plaintext import usable_endpoints
 from ..channel.targets import visit
 from ..config import Config
 from ..endpoints import Endpoint, isolated_endpoints, with_plaintext_consent
