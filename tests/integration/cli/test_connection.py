@@ -46,8 +46,8 @@ def test_an_unchecked_certificate_with_client_files_from_powershell(tmp_path, ca
 
 
 def test_a_server_without_tls(etcd_member, capfd):
-    """A wrapper may always have the flag. Only an address that asks for TLS must get it."""
-    for scheme, code in (("", 0), ("http://", 0), ("https://", 1)):
+    """As in etcdctl, the flag selects TLS unless the address says otherwise."""
+    for scheme, code in (("", 1), ("http://", 0)):
         server = f"--endpoints={scheme}{etcd_member.endpoint}"
         timeout = "--command-timeout=1s" if code else "--command-timeout=30s"
         words = [server, "--insecure-skip-tls-verify", timeout, "get", "a"]

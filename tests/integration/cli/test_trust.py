@@ -56,11 +56,13 @@ def test_a_failed_handshake_never_leads_to_plaintext(guarded_etcd, meet):
 
 
 def test_servers_are_probed_concurrently(guarded_etcd):
-    both = threading.Barrier(2, timeout=10)
+    both_arrived = threading.Event()
+    both = threading.Barrier(2, both_arrived.set, timeout=10)
 
     def meet(connection):
-        with suppress(threading.BrokenBarrierError):
-            both.wait()
+        if not both_arrived.is_set():  # the client's own handshakes follow
+            with suppress(threading.BrokenBarrierError):
+                both.wait()
         close(connection)
 
     with (
@@ -69,4 +71,4 @@ def test_servers_are_probed_concurrently(guarded_etcd):
     ):
         words = (f"--endpoints={one.endpoint},{other.endpoint}", "--dial-timeout=20s")
         assert fails(*words)
-    assert not both.broken
+    assert both_arrived.is_set()
