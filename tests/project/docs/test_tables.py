@@ -51,6 +51,7 @@ TYPES = {
     "float": "seconds",
     "float | None": "seconds or None",
     "bool": "boolean",
+    "bool | None": "boolean or None",
     "int": "integer",
     "int | str | None": "integer or string",
     "PathLike | bytes | None": "PEM file, text or bytes",
