@@ -1,15 +1,12 @@
 """python-etcd3's client classes."""
 
 from collections.abc import Callable, Iterable, Iterator
-from functools import partial
 from typing import IO, Any
 
 from ...client.endpoints import PathLike
-from ...client.errors import EtcdError
 from ...client.keys import prefix_end
 from ...protos import etcdserverpb as pb
 from . import messages
-from .calls import call_with_timeouts, to_grpc_error
 from .endpoints import Endpoint as Endpoint
 from .endpoints import Options, addresses
 from .events import Event
@@ -202,13 +199,7 @@ class MultiEndpointEtcd3Client(KeyValueMethods):
         )
         lease = Lease(response.ID, response.TTL, self)
         if keep_alive:
-            keep = partial(self.pinwheel.leases.keep_alive, lease)
-            try:
-                lease.kept = call_with_timeouts(
-                    lambda timeout: keep(timeout=timeout).open(), self.timeout
-                )
-            except EtcdError as error:
-                raise to_grpc_error(error) from error
+            lease.keep_alive()
         return lease
 
     def revoke_lease(self, lease_id: int) -> None:
@@ -252,7 +243,7 @@ class MultiEndpointEtcd3Client(KeyValueMethods):
         Args:
             name: The lock's name. Its key is ``/locks/<name>``.
             ttl: Seconds after which a held lock expires, unless it is renewed.
-            keep_alive: Renew the lock in the background while it is held.
+            keep_alive: Also renew the lock after ``acquire``. A ``with`` block always does.
 
         Returns:
             The lock, which is also a context manager.
@@ -315,7 +306,7 @@ class MultiEndpointEtcd3Client(KeyValueMethods):
         )
 
     def defragment(self) -> None:
-        """Defragment the database of the member that the balancer picks."""
+        """Defragment the database of a healthy member, which first hands over if it leads."""
         self._call_unary(self.maintenancestub.Defragment, pb.DefragmentRequest())
 
     def hash(self) -> int:
