@@ -122,7 +122,7 @@ def _as_root() -> Iterator[None]:
     except CallError as error:
         if error.text not in (errors.USER_EMPTY.text, errors.PERMISSION_DENIED.text):
             raise
-        raise Failure(f"{error.text}: pass --user=root") from None
+        raise Failure(f"{error.text}: {error.advice or 'pass --user=root'}") from None
 
 
 class Migration:
