@@ -327,9 +327,11 @@ class WrongCluster(NotSent):
 
 
 class StaleRead(CallError):
-    """Every reachable member is behind a revision that this client has already seen.
+    """The data would be older than the call allows.
 
-    A serializable read raises it if the ``monotonic_reads`` option is ``"strict"``.
+    A serializable read raises it if the ``monotonic_reads`` option is ``"strict"``, and every
+    reachable member is behind a revision that this client has seen. A snapshot raises it if a proxy
+    has sent the request to a member that is behind.
     """
 
 
