@@ -12,10 +12,9 @@ from etcd_pinwheel.base import environment
 
 from ..blocking import unwrap
 from ..recipes import EXPECTED
-from .rounds import TTL_SECONDS, checks, feature, states
+from .rounds import POLL_SECONDS, TTL_SECONDS, checks, feature, states
 
 _WORK_SECONDS = (0.1, 3)
-"""Half of the work outlasts a claim check, and so is told about a deleted key."""
 
 
 class Left(NamedTuple):
@@ -36,9 +35,11 @@ async def careless_lock(etcd, this):
         options = {"ttl": TTL_SECONDS} if lease is None else {"lease": lease}
         try:
             async with etcd.lock(f"careless/{this.id}", value=this.id, **options) as held:
-                if random.random() < 0.4:
-                    await etcd.delete(held.key)
                 await asyncio.sleep(random.uniform(*_WORK_SECONDS))
+                if random.random() < 0.5:
+                    await etcd.delete(held.key)
+                    if random.random() < 0.4:  # otherwise the block ends before its watch tells it
+                        await asyncio.sleep(POLL_SECONDS)
                 end = held.key, this.world.now, held.lost.is_set()
         except ClaimLost:
             if end is not None:
