@@ -13,7 +13,7 @@ share the current login, and it outlives the call that started it. The client lo
 4. While a password from a file or function is rejected after it has worked, and calls are waiting.
    The client keeps reading it. A changed password is sent at once, and the same one backs off.
 5. While a client with a certificate has no other way to learn that authentication has been enabled
-   (channel/checks/certificate_user.py).
+   (channel/certificate_user.py).
 
 One login bypasses the session. If ``metadata`` has an ``authorization`` header for a gateway, etcd
 rejects every request without a token. A new connection then has to log in for its cluster ID check.

@@ -44,6 +44,7 @@ lazy from ...balancers.health_aware.picker import Picker
 lazy from ..auth import login
 lazy from ..auth.login import Login
 lazy from ..auth.sources import Source
+lazy from .certificate_user import CertificateUserCheck
 
 
 class Channel:
@@ -110,6 +111,11 @@ class Channel:
             patience=patience if budget is shared else NO_PATIENCE,
         )
         self._candidates = Candidates(self, self.pool, *parts)
+        self._certificate_user: CertificateUserCheck | None = None
+        if self.login and self.login.username is not None:
+            self._certificate_user = CertificateUserCheck(
+                self.login, dispatcher, self.checks, self.pool
+            )
         self._balancer_timer_at = inf
         self.stream_check_seconds = 0.0
         self._held: set[object] = set()
@@ -338,7 +344,10 @@ class Channel:
             self.report(api.Disconnected(url, reason))
 
     def _poll(self, now: float) -> float:
-        return min(self._balancer_timer_at, self.pool.poll(now))
+        due_at = min(self._balancer_timer_at, self.pool.poll(now))
+        if self._certificate_user is not None:
+            due_at = min(due_at, self._certificate_user.poll(now))
+        return due_at
 
     def _on_timer(self, moment: float) -> None:
         with self.dispatcher.lock:

@@ -14,16 +14,16 @@ from functools import partial
 from math import inf
 from typing import Final
 
-from ....protos.rpcs import KV_TXN
-from ...auth.login import Login
-from ...auth.token import Token
-from ...error_handler.classification import UNKNOWN_TOKEN
-from ...runtime.dispatcher import Dispatcher
-from ...runtime.flow import AttemptFailed, Flow
-from ..pool import Pool
-from ..subchannel import State, Subchannel
-from . import Checks
-from .requests import Requests
+from ...protos.rpcs import KV_TXN
+from ..auth.login import Login
+from ..auth.token import Token
+from ..error_handler.classification import UNKNOWN_TOKEN
+from ..runtime.dispatcher import Dispatcher
+from ..runtime.flow import AttemptFailed, Flow
+from .checks import Checks
+from .checks.requests import Requests
+from .pool import Pool
+from .subchannel import State, Subchannel
 
 INTERVAL_SECONDS: Final = 5.0
 _INVALID_TOKEN: Final = (("token", "none"),)
