@@ -1,5 +1,6 @@
 """The ``snapshot`` commands."""
 
+import os
 from pathlib import Path
 
 import click
@@ -163,5 +164,6 @@ def restore(words: tuple[str, ...], **params: str | bool | None) -> None:
         for name, value in params.items()
         if value
     ]
-    summary = restore_files([*flags, str(Path(words[0]).absolute())])
+    # "./" keeps a name from being read as a flag, and needs no access to the parent directories
+    summary = restore_files([*flags, os.path.join(os.curdir, words[0])])
     stderr.notice(f"{summary}. Start it with 'pinwheel serve'.")
