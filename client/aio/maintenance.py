@@ -76,11 +76,15 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
         """Defragment a member's store to reclaim the disk space of compacted history.
 
         The member serves no other requests in the meantime, so defragment one member at a time.
-        Call :meth:`move_leader` first if the member leads, because its pause can lose short leases.
+        A leader first hands leadership to another voter, so that leases are still renewed. Take the
+        leader last, or leadership may move several times.
 
         Args:
             endpoint: Member to defragment, as one of the client's endpoints.
-            timeout: Timeout in seconds.
+            timeout: Total timeout in seconds.
+
+        Raises:
+            Refused: The member is the leader, and none of the other voters took over.
         """
         await self._core.execute(maintenance.defragment, endpoint, timeout=timeout)
 
