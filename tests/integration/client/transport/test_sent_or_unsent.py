@@ -222,7 +222,7 @@ def test_an_unprocessed_request(case: str, serve: Any, connect: Connect) -> None
     server = serve(NOT_PROCESSED[case])
     error = sent_once(server.endpoint, connect)
     assert (error.cause, error.may_have_been_applied) == (Cause.NOT_SENT, False)
-    assert server.received[KV_PUT.path] in (1, 2)  # grpcio retries it once transparently
+    assert server.received[KV_PUT.path] == 1
 
 
 # The request was received

@@ -18,10 +18,7 @@ from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmRequest
 from tests.support.faults.simulated import followers, simulated
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
 
-pytestmark = [
-    simulated,
-    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
-]
+pytestmark = simulated
 
 WRITE = b"acknowledged-write"
 ELECTION_SECONDS = 3

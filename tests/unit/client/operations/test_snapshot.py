@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from etcd_pinwheel import (
     SnapshotCorrupt,
 )
+from etcd_pinwheel.base import environment
 from etcd_pinwheel.client.operations.partial_file import PartialFile
 from etcd_pinwheel.client.operations.snapshot import SnapshotReceiver
 from etcd_pinwheel.protos.etcdserverpb import SnapshotResponse
@@ -76,7 +77,7 @@ def test_a_full_disk_raises_with_the_path_and_leaves_no_file(
     def full(_descriptor: int) -> None:
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr(os, "fsync", full)
+    monkeypatch.setattr(environment.REAL, "fsync", full)
     with PartialFile(tmp_path / "s.db") as part:
         part.write(b"new")
         with pytest.raises(OSError, match=r"No space left.*s\.db\.part"):
