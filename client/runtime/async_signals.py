@@ -1,11 +1,12 @@
 """Graceful shutdown of the asyncio client on a signal. signals.py is the blocking version."""
 
 import asyncio
+import atexit
 import signal
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 from types import FrameType
-from typing import Final
+from typing import Any, Final
 
 from ...base import environment
 
@@ -18,7 +19,7 @@ not exist on Windows.
 """
 
 
-def close_on_signal(close: Callable[[], Awaitable[None]], number: int) -> None:
+def close_on_signal(close: Callable[[], Coroutine[Any, Any, None]], number: int) -> None:
     """Close a client on a signal, then chain to the previous handler.
 
     If the previous action was to terminate the process, SystemExit stops the event loop instead, so
@@ -34,7 +35,13 @@ def close_on_signal(close: Callable[[], Awaitable[None]], number: int) -> None:
     previous = signal.getsignal(number)
     closing: set[asyncio.Task[None]] = set()
 
+    def at_exit() -> None:
+        """Release the locks that a task has opened and never released, now that it has ended."""
+        if loop.is_closed():
+            asyncio.run(close())
+
     async def end() -> None:
+        atexit.register(at_exit)
         try:
             await close()
         finally:  # run it outside this task, which would report SystemExit as its own failure

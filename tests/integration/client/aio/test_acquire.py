@@ -3,6 +3,7 @@
 import asyncio
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from typing import Any
 
 import pytest
@@ -17,6 +18,7 @@ from etcd_pinwheel import (
     put,
 )
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.client.lost_claims import ends_with_loss
 
 pytestmark = pytest.mark.process
 
@@ -138,8 +140,9 @@ def test_no_other_thread_acquires_the_lock_within_a_with_block(
     direct: Client, ends_by: str
 ) -> None:
     """The block's writes would pass the other thread's fence, and its exit would release it."""
+    end = ends_with_loss() if ends_by == "loss" else nullcontext()
     with ThreadPoolExecutor(1) as pool:
-        with direct.lock("door", ttl=TTL, timeout=0) as lock:
+        with end, direct.lock("door", ttl=TTL, timeout=0) as lock:
             lock.release() if ends_by == "release" else direct.delete(lock.key)
             assert lock.lost.wait(WAIT_SECONDS)
             assert isinstance(pool.submit(lock.open).exception(WAIT_SECONDS), WaitTimedOut)

@@ -32,6 +32,7 @@ from etcd_pinwheel import (
     put,
 )
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from tests.support.client.lost_claims import ends_with_loss
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
@@ -466,6 +467,6 @@ def test_a_released_lock_counts_as_lost(etcd: Any, direct: Client) -> None:
         with direct.lock("l", ttl=TTL, timeout=0) as next_one:
             assert next_one.fence > lock.fence
             assert not etcd.txn().when(lock.condition).then(put("k", "v")).commit().succeeded
-    with etcd.lock("l", ttl=TTL) as lock:
+    with ends_with_loss(), etcd.lock("l", ttl=TTL) as lock:
         direct.delete("l/", prefix=True)
         assert lock.lost.wait(WAIT_SECONDS)

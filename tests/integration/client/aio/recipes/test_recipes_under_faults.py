@@ -143,7 +143,7 @@ def test_the_client_may_be_closed_in_a_callback(server: LocalMember, direct: Cli
     client = Client(server.endpoint)
     closed = threading.Event()
     before = set(direct.leases.list())
-    client.lock("door", ttl=60).open()
+    client.lease(60).open()
     mirror = client.mirror("a/").open()
     mirror.add_callback(lambda _: (client.close(timeout=WAIT_SECONDS), closed.set()))
     direct.put("a/x", "1")
@@ -239,12 +239,13 @@ def test_addresses_registered_by_other_clients_are_parsed(etcd: Any, direct: Cli
 @pytest.mark.sampled(cases=1)
 @pytest.mark.parametrize("clients", [1, 2])
 def test_sigterm_with_asyncio(clients: int, server: LocalMember, direct: Client) -> None:
+    by_name = server.endpoint.replace("127.0.0.1", "localhost")  # the release at exit resolves it
     program = f"""
         import asyncio, signal
         from etcd_pinwheel import AsyncClient
 
         async def main():
-            all = [AsyncClient({server.endpoint!r}) for _ in range({clients})]
+            all = [AsyncClient({by_name!r}) for _ in range({clients})]
             for number, etcd in enumerate(all):
                 etcd.close_on_signal(drain=0.01)
                 await etcd.lock(f"door-{{number}}", ttl=60).open()
