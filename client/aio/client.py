@@ -519,5 +519,5 @@ _clients = forks.reset_in_child(AsyncClient._reset_after_fork)
 
 def _load_unary() -> None:
     """Resolve the lazy imports of unary calls, because a finalizer cannot during shutdown."""
-    _ = AsyncAuth, AsyncLeases, AsyncMaintenance, AsyncMembers, stop_mirror
+    _ = AsyncAuth, AsyncLeases, AsyncMaintenance, AsyncMembers
     load_unary_recipes()

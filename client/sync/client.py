@@ -519,7 +519,7 @@ _clients = forks.reset_in_child(Client._reset_after_fork)
 
 def _load_unary() -> None:
     """Resolve the lazy imports of unary calls, because a finalizer cannot during shutdown."""
-    _ = Auth, Leases, Maintenance, Members, stop_mirror
+    _ = Auth, Leases, Maintenance, Members
     load_unary_recipes()
 
 

@@ -44,7 +44,6 @@ CALLS = {
     "update": "etcd.update('k', lambda old: '6')",
     "transact": "etcd.transact(lambda txn: txn.put('k', '7'))",
     "counter": "etcd.counter('visits').add(1)",
-    "stop_mirror": "etcd.stop_mirror('copy/')",
     "compact": "etcd.compact(etcd.put('k', '8').revision)",
     "delete": "etcd.delete('k')",
     "delete_prefix": "etcd.delete_prefix('a/')",
@@ -105,7 +104,7 @@ ERRORS = {
 NOT_UNARY = """
     barrier close_on_signal delete_many double_barrier election from_toml get_many lease lock
     make_mirror mirror once pages party put_many queue register releases semaphore services
-    set_endpoints settings stream sync_endpoints watch watch_prefix
+    set_endpoints settings stop_mirror stream sync_endpoints watch watch_prefix
     leases.keep_alive leases.keep_alive_once maintenance.snapshot maintenance.snapshot_chunks
 """
 SERVICES = {
