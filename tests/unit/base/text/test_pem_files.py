@@ -47,7 +47,7 @@ def handshake(client, server):
     return accepting.getpeercert(binary_form=True)
 
 
-@not_applicable(not os.path.isdir("/dev/fd"), "without pipes, OpenSSL reads the key file itself")
+@not_applicable(os.name == "nt" or not os.path.isdir("/dev/fd"), "pipes have no path")
 @every_form
 def test_client_and_peer_ports(tmp_path, authority, member, form):
     ca, cert, key = tmp_path / "ca.pem", member.certificate_file, member.key_file

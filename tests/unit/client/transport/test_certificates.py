@@ -226,7 +226,7 @@ def load(cert, key, password=None):
     read.load_key_pair(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
 
 
-@not_applicable(not os.path.isdir("/dev/fd"), "pipes have no path")
+@not_applicable(os.name == "nt" or not os.path.isdir("/dev/fd"), "pipes have no path")
 def test_key_text_goes_through_a_pipe(files, tmp_path, written):
     cert, key, other = (files / name for name in ("mine.pem", "mine.key", "other.key"))
     (tmp_path / "wide.key").write_bytes(PEM_FORMS["UTF-16"](key.read_bytes()))
