@@ -25,6 +25,16 @@ from tests.support.promises.typed_program import typed_program
 
 PACKAGE = "etcd_pinwheel"
 RELEASED = json.loads(surface.RECORD.read_text("utf-8"))
+CHANGED_NAMES = [
+    "etcd_pinwheel.AsyncNamespace.once: every was 'day' by default, is None",
+    "etcd_pinwheel.AsyncNamespace.queue: retry_delay was 0 by default, is None",
+    "etcd_pinwheel.EmptyConfigWarning is missing",
+    "etcd_pinwheel.InsecurePasswordWarning is missing",
+    "etcd_pinwheel.Namespace.once: every was 'day' by default, is None",
+    "etcd_pinwheel.Namespace.queue: retry_delay was 0 by default, is None",
+]
+"""The intended differences. Each has a step in docs/reference/upgrading.md."""
+CHANGED_COMMANDS = ["pinwheel once.--every: was choice, 'day'"]
 
 
 @cache
@@ -34,7 +44,7 @@ def present() -> dict[str, Any]:
 
 def test_names_and_signatures_are_kept() -> None:
     modules = {name: table for name, table in RELEASED.items() if name.startswith(PACKAGE)}
-    assert list(breakage(modules, present())) == []
+    assert list(breakage(modules, present())) == CHANGED_NAMES
 
 
 @pytest.mark.parametrize("kind", NAME_LISTS)
@@ -161,7 +171,7 @@ def test_flags_and_their_defaults_are_kept(command: tuple[str, ...]) -> None:
 
 
 def test_commands_and_their_flags_are_kept() -> None:
-    assert list(breakage(RELEASED["commands"], commands())) == []
+    assert list(breakage(RELEASED["commands"], commands())) == CHANGED_COMMANDS
 
 
 def test_fixtures_are_kept() -> None:
