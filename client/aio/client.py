@@ -132,7 +132,7 @@ class AsyncClient(AsyncNamespace):
         if not core.is_forked or runtime.transport_name != "http2":
             return
         runtime.discard_connections()
-        fresh = core.duplicate(runtime.endpoint_set.current_config())
+        fresh = core.of(runtime.endpoint_set.current_config())
         fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
         fresh.shared.client, fresh.shared.load_unary = core.shared.client, _load_unary
         for part in list(core.parts):

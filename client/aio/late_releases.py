@@ -34,7 +34,7 @@ class AsyncLateReleases:
             try:
                 with self._mutex:
                     if self._core is None:
-                        self._core = closed.duplicate(closed.runtime.endpoint_set.current_config())
+                        self._core = closed.of(closed.runtime.endpoint_set.current_config())
                     core = self._core.like(closed)
                 await release(core)
             except EtcdError as error:

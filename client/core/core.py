@@ -104,10 +104,6 @@ class ClientCore[AnyPump: "Pump[Any, Any]"]:
         """Create the core of a new client, without connecting."""
         raise NotImplementedError
 
-    def duplicate(self, config: Config) -> Self:
-        """Create another core for the same client, with its own connections."""
-        return self.of(config)
-
     def begin(self) -> None:
         """Start connecting. Raises ClientClosed."""
         if closed := self.closed:

@@ -35,7 +35,7 @@ class LateReleases:
             try:
                 with self._mutex:
                     if self._core is None:
-                        self._core = closed.duplicate(closed.runtime.endpoint_set.current_config())
+                        self._core = closed.of(closed.runtime.endpoint_set.current_config())
                     core = self._core.like(closed)
                 release(core)
             except EtcdError as error:

@@ -132,7 +132,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             return others.like(self)
         config = self.runtime.endpoint_set.current_config()
         if others is None:
-            others = self._reentrant_cores.setdefault(depth, self.duplicate(config))
+            others = self._reentrant_cores.setdefault(depth, self.of(config))
         elif not config.discovery_srv and others.runtime.endpoint_set.endpoints != config.endpoints:
             others.runtime.set_endpoints(config.endpoints)
         return others.like(self)
@@ -152,7 +152,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
                 sync_interval=None,
             )
             with reusing_setups(endpoint_set):
-                self._reentrant_cores[reentrancy.SHUTDOWN_DEPTH + 1] = self.duplicate(config)
+                self._reentrant_cores[reentrancy.SHUTDOWN_DEPTH + 1] = self.of(config)
             shutdown.save_modules(stored_json, exactly_once)
             self.shared.load_unary()
 

@@ -42,7 +42,7 @@ def test_certificates_are_reloaded_after_chdir(
     first = endpoint_set.setup(used)
     os.chdir("elsewhere")
     assert endpoint_set.setup(used) is not first
-    assert client._core.duplicate(endpoint_set.current_config())  # as after a fork
+    assert client._core.of(endpoint_set.current_config())  # as after a fork
     assert logged == []
     assert client.config.tls_of(client.config.endpoints[0]) == Tls(**files)
 
