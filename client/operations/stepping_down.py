@@ -8,9 +8,9 @@ from typing import Final
 
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
-from ...protos.errors import NOT_LEADER
+from ...protos.errors import NOT_LEADER, Code
 from ..channel.targets import member_urls
-from ..errors import CallError, Code, OutcomeUnknown, Refused
+from ..errors import CallError, OutcomeUnknown, Refused
 from ..interceptors.caller import Caller
 from ..runtime.flow import Flow
 
