@@ -3,13 +3,13 @@
 import math
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
+from contextvars import ContextVar
 from itertools import takewhile
 from threading import Thread, current_thread
-from typing import Final, NamedTuple, Self
+from typing import Any, Final, NamedTuple, Self
 from urllib.parse import quote
 
 from tooz import locking, utils
-from tooz.coordination import LockAcquireFailed
 
 from ...errors import ClaimLost, Compacted, LeaseNotFound, WaitTimedOut
 from ...operations.compare import Compare, lease, version
@@ -24,6 +24,9 @@ from .errors import tooz_errors
 QUEUES: Final = "tooz/locks/"
 HOLDERS: Final = b"/tooz/locks"
 """Key prefix of etcd3gw's locks. The lock name follows it without a slash."""
+
+_enters_block: Final = ContextVar("enters_block", default=False)
+"""Whether ``acquire`` was called for a ``with`` block. tooz's signature has no room for that."""
 
 
 class _Hold(NamedTuple):
@@ -80,36 +83,22 @@ class PinwheelLock(locking.Lock):
         Raises:
             ToozError: The coordinator is not started, or a request to etcd failed.
         """
-        return self._acquire(blocking, shared, timeout, in_block=False)
-
-    @tooz_errors()
-    def __enter__(
-        self, blocking: bool | float = True, shared: bool = False, timeout: float | None = None
-    ) -> Self:
-        """Acquire the lock for a block, which stopping the coordinator then does not cut short."""
-        if not self._acquire(blocking, shared, timeout, in_block=True):
-            raise LockAcquireFailed(f"could not acquire lock {self.name!r} in time")
-        return self
-
-    def _acquire(
-        self, blocking: bool | float, shared: bool, timeout: float | None, *, in_block: bool
-    ) -> bool:
         waits, seconds = utils.convert_blocking(blocking, timeout)
         deadline = monotonic() + (0 if not waits else math.inf if seconds is None else seconds)
         while True:
             try:
-                self._holds.append(self._hold(bool(shared), deadline, in_block=in_block))
+                self._holds.append(self._hold(bool(shared), deadline))
             except WaitTimedOut:
                 return False
             except ClaimLost, LeaseNotFound:
                 continue  # The claim was lost in an outage, so queue again.
             return True
 
-    def _hold(self, shared: bool, deadline: float, *, in_block: bool) -> _Hold:
+    def _hold(self, shared: bool, deadline: float) -> _Hold:
         etcd, seconds = self._client(), _remaining_seconds(deadline)
         claim = etcd.lock(self._queue, ttl=self._ttl_seconds, shared=shared, timeout=seconds)
         with ExitStack() as stack:
-            if in_block:
+            if _enters_block.get():
                 stack.enter_context(claim)
             else:
                 stack.push(claim.open())
@@ -148,6 +137,12 @@ class PinwheelLock(locking.Lock):
         with suppress(ClaimLost), hold.exit_stack:
             return hold.is_held()
         return False
+
+    def __enter__(self, *args: Any, **kwargs: Any) -> Self:
+        """Acquire the lock for a block, which keeps it even if the coordinator stops."""
+        with _enters_block.set(True):
+            super().__enter__(*args, **kwargs)
+        return self
 
     @tooz_errors()
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
