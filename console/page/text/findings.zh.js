@@ -159,6 +159,11 @@ export default {
   'The cluster rejected the token.': '集群拒绝了令牌。',
   'Get a new one.': '请获取新的令牌。',
   'The cluster requires authentication.': '集群要求身份验证。',
+  'The client certificate names no user.': '客户端证书未能标识任何用户。',
+  'etcd takes the user from its common name only with --client-cert-auth.':
+    '只有启用 --client-cert-auth，etcd 才会把证书的通用名称（CN）作为用户名。',
+  'Start the members with that flag and check the common name, or pass --user NAME.':
+    '请使用该参数启动成员并检查通用名称，或传入 --user NAME。',
   'Most checks cannot run without credentials.': '没有凭据，大部分检查无法执行。',
   'Pass --user NAME.': '请指定 --user NAME。',
   'The cluster rejected user {user!r}.': '集群拒绝了用户“{user}”。',
