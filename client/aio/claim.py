@@ -353,6 +353,7 @@ class AsyncClaim:
         """
         if self._key.is_gone:
             return
+        self._hold.start_leaving()
         self._stop()
         try:
             try:
@@ -384,6 +385,13 @@ class AsyncClaim:
         """
         assert self._lost is not None
         self._lost.end(LossReason.CLOSED, closing)
+        self._lost.alert()
+
+    async def record_shutdown(self, seconds: float) -> None:
+        """Implement :class:`.HeldClaim`. A queue of keys counts no attempts.
+
+        :meta private:
+        """
 
     async def release_through(self, core: AsyncRecipeCore, seconds: float) -> None:
         """Implement :class:`.HeldClaim`.

@@ -18,7 +18,9 @@ from typing import Protocol
 from ..errors import ClientClosed
 from ..operations.lease import revoke_until_known
 from ..runtime.async_waiting import Event, may_be_working, running
+from ..runtime.clock import monotonic
 from ..streams.release import RELEASE_SECONDS
+from ..streams.renewal import LossReason
 from .lease import AsyncLease, AsyncLeaseKeeper, keeper_of
 from .recipe_core import AsyncRecipeCore
 from .recipe_core.leases import release_late
@@ -29,6 +31,9 @@ class HeldClaim(Protocol):
 
     def tell_to_stop(self, closing: ClientClosed | None) -> None:
         """Set the ``lost`` signal. ``closing`` is None if only the lease is being closed."""
+
+    async def record_shutdown(self, seconds: float) -> None:
+        """Write what must be known even if the holder never leaves."""
 
     async def release_through(self, core: AsyncRecipeCore, seconds: float) -> None:
         """Release the claim with another core, without revoking its lease."""
@@ -47,6 +52,7 @@ class AsyncHold:
         self._is_in_block = self._is_active = False
         self.is_kept = False
         """Whether closing has left the release to the holder."""
+        self._left_at = math.inf
         self._waiters: list[Event] = []
 
     def assign(self, runner: object, *, in_block: bool) -> None:
@@ -79,7 +85,11 @@ class AsyncHold:
 
         A block counts even if its thread has ended, because an exit stack can move it to another.
         """
-        return self._is_active and (self._is_in_block or may_be_working(self.runners[0]))
+        if not self._is_active or self._is_in_block:
+            return self._is_active
+        # An application may give up a claim by ending its lease, as with a session of clientv3
+        has_lease = self._keeper.renewal.loss not in (LossReason.EXPIRED, LossReason.REVOKED)
+        return has_lease and may_be_working(self.runners[0])
 
     @property
     def is_caller(self) -> bool:
@@ -90,6 +100,11 @@ class AsyncHold:
         """Tell the holder to stop."""
         if self._claim is not None:
             self._claim.tell_to_stop(closing)
+
+    async def record_shutdown(self, seconds: float) -> None:
+        """See :meth:`HeldClaim.record_shutdown`."""
+        if self._claim is not None:
+            await self._claim.record_shutdown(seconds)
 
     async def wait(self, seconds: float = math.inf) -> None:
         """Wait until the holder has left, unless that depends on the caller."""
@@ -105,10 +120,15 @@ class AsyncHold:
 
     # The side that holds
 
+    def start_leaving(self) -> None:
+        """Start the time that the holder may spend on its release, on whichever connection."""
+        self._left_at = min(self._left_at, monotonic())
+
     async def end(self, seconds: float = RELEASE_SECONDS) -> None:
         """Record that the holder has left, and make up for a release that closing left to it."""
         try:
             if self._is_active and self.is_kept and not self._core.is_forked:
+                seconds = min(seconds, self._left_at + RELEASE_SECONDS - monotonic())
                 if call := self._core.shared.close_call:
                     seconds = min(seconds, call.seconds)
                 if seconds > 0:

@@ -292,9 +292,14 @@ class AsyncLeaseKeeper:
     @postponable
     async def stop_holders(self) -> None:
         """Tell the holders of the lease's claims to stop, and wait for them as closing does."""
-        if self._core.is_forked or self.is_kept:
+        if self._core.is_forked:
             return
-        holds, now = [hold for hold in list(self.holds) if hold.is_in_use], self._caller.now
+        for hold in list(self.holds):
+            if not hold.is_in_use:
+                await hold.end()
+        if self.is_kept:  # the client has waited for them already
+            return
+        holds, now = list(self.holds), self._caller.now
         try:
             for hold in holds:
                 hold.stop(None)

@@ -46,22 +46,29 @@ class AsyncLockClaim(AsyncClaim):
 
     async def finish(self) -> None:
         """Leave the queue after a successful block. Raise ClaimLost if it was unprotected."""
-        reason = None if self._core.is_forked else self.lost.peek()
-        may_be_intact = reason is None or reason in UNPROVEN_LOSSES
-        await self._leave(raises=reason is None and not self._has_own_lease, verifies=may_be_intact)
-        if reason is LossReason.RESIGNED or self._core.is_forked:
+        known = None if self._core.is_forked else self.lost.peek()
+        may_be_intact = known is None or known in UNPROVEN_LOSSES
+        await self._leave(raises=known is None and not self._has_own_lease, verifies=may_be_intact)
+        if self._core.is_forked or (reason := self._real_loss(known)) is None:
             return
-        if may_be_intact and self._key.was_intact:
-            return
-        if reason in (None, LossReason.CLOSED):  # the holder has not been told of any loss
-            if self._key.was_intact is False:
-                reason = LossReason.DELETED
-            elif reason and clock_that_counts_sleep() >= keeper_of(self._lease).renewal.deadline:
-                reason = LossReason.UNANSWERED
-            else:
-                return
+        if reason is not known:
             self._report_loss(reason)
         raise ClaimLost(self._key.name, reason.value) from self.lost.cause
+
+    def _real_loss(self, known: LossReason | None) -> LossReason | None:
+        """Combine what was known when the block ended with what the release has found."""
+        was_intact = self._key.was_intact
+        if known is LossReason.RESIGNED:  # the block has released the lock itself
+            return None
+        if known in (LossReason.UNANSWERED, LossReason.DENIED):
+            return None if was_intact else known
+        if known not in (None, LossReason.CLOSED):
+            return known
+        if was_intact is not None:
+            return None if was_intact else LossReason.DELETED
+        # Without a response, the lease is the only evidence. A closed client has not renewed it.
+        is_overdue = clock_that_counts_sleep() >= keeper_of(self._lease).renewal.deadline
+        return LossReason.UNANSWERED if known is LossReason.CLOSED and is_overdue else None
 
     def check_acquired(self) -> None:
         """Raise InvalidArgument if the claim was never acquired."""

@@ -19,7 +19,7 @@ class AsyncLossSignal:
         self._callbacks: deque[Callable[[LossReason], object]] = deque()
         self._followers: deque[Callable[[LossReason], object]] = deque()
         """The client's own callbacks, which do not tell the application."""
-        self._is_notified = self._was_seen = False
+        self._is_notified = self._is_alerted = self._was_seen = False
 
     @property
     def reason(self) -> LossReason | None:
@@ -76,7 +76,8 @@ class AsyncLossSignal:
         """Register a function to call on loss, or call it now if the loss has already occurred.
 
         The callback is not called when the application itself ends the lease or lock by leaving the
-        block, releasing, resigning, revoking or closing the client.
+        block, releasing, resigning, revoking or closing the client. The exception is a lock,
+        leadership or job that is still in use, whose callbacks :meth:`AsyncClient.close` calls.
 
         The blocking client runs callbacks on a background thread and passes their exceptions to
         ``threading.excepthook``. The asyncio client runs them on the event loop and passes their
@@ -127,5 +128,15 @@ class AsyncLossSignal:
         self._is_notified = True
         if self.peek() in LOSS_CAUSES:
             call_all(self._followers, self.peek())
-            if self._callbacks:
-                call_all(self._callbacks, self.reason)
+        is_stopped = self._is_alerted and self.peek() is LossReason.CLOSED
+        if self._callbacks and (is_stopped or self.peek() in LOSS_CAUSES):
+            call_all(self._callbacks, self.reason)
+
+    def alert(self) -> None:
+        """Run the callbacks although the application is closing, because they stop a holder.
+
+        :meta private:
+        """
+        self._is_alerted = True
+        if self._is_notified:
+            self.notify()

@@ -4,9 +4,9 @@ See streams/release.py.
 """
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Final, Protocol
+from typing import Final, Protocol, TypeAlias
 
 from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed
@@ -19,11 +19,8 @@ MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""
 
 
-class Held(Protocol):
-    """A resource that the client must release when it closes."""
-
-    async def end_on_close(self, seconds: float) -> None:
-        """Release the resource within ``seconds``, or raise EtcdError."""
+Release: TypeAlias = Callable[[float], Awaitable[None]]
+"""A request of a closing client. It gets the seconds that it may take, and raises EtcdError."""
 
 
 class CloseCall:
@@ -51,9 +48,13 @@ class Hold(Protocol):
 
     def stop(self, closing: ClientClosed | None) -> None: ...
 
+    async def record_shutdown(self, seconds: float) -> None: ...
+
     async def wait(self, seconds: float) -> None: ...
 
     def keep(self) -> None: ...
+
+    async def end(self) -> None: ...
 
 
 async def wait_for_holders(holds: list[Hold], deadline: float, clock: Callable[[], float]) -> None:
@@ -63,13 +64,15 @@ async def wait_for_holders(holds: list[Hold], deadline: float, clock: Callable[[
 
 
 class ReleaseAll:
-    """A work queue, shared by several workers, of the resources that a closing client holds."""
+    """A work queue, shared by several workers, of the requests of a closing client."""
 
-    def __init__(self, held: Iterable[Held], seconds: float, clock: Callable[[], float]) -> None:
-        self._held = deque(held)
+    def __init__(
+        self, releases: Iterable[Release], seconds: float, clock: Callable[[], float]
+    ) -> None:
+        self._releases = deque(releases)
         self._clock = clock
         self._deadline = clock() + seconds
-        self.workers = min(len(self._held), MAX_WORKERS)
+        self.workers = min(len(self._releases), MAX_WORKERS)
         """The number of workers to start."""
 
     def seconds_left(self) -> float:
@@ -78,9 +81,9 @@ class ReleaseAll:
     @shielded
     async def work(self) -> None:
         """Release resources one at a time until none remain or the deadline passes."""
-        while (left := self.seconds_left()) and (held := _pop(self._held)) is not None:
+        while (left := self.seconds_left()) and (release := _pop(self._releases)) is not None:
             try:
-                await held.end_on_close(left)
+                await release(left)
             except Exception as error:  # the resource is released when its lease expires
                 events.unexpected_error(error)
 

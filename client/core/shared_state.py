@@ -27,6 +27,8 @@ class SharedState:
         """The objects of which the recipes need one per client, by class."""
         self.close_call: Any = None
         """The first ``close`` that found a holder at work."""
+        self.is_signaled = False
+        """Whether the signal of ``close_on_signal`` has arrived. Closing begins later."""
         self.closing: ClientClosed | None = None
         """The error that ends the streams. The channel stays open longer, for the releases."""
 

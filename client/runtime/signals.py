@@ -9,7 +9,7 @@ from typing import Final
 
 from ...base import environment
 
-is_closing: Final = ContextVar("is_closing", default=False)
+is_in_handler: Final = ContextVar("is_in_handler", default=False)
 """Whether the current code runs for the signal handler, and not for the code that it interrupts."""
 
 
@@ -30,7 +30,7 @@ def close_on_signal(close: Callable[[], None], number: int) -> None:
         # The main thread may never release a lock that it has opened, but then it has ended
         atexit.register(close)
         try:
-            with is_closing.set(True):
+            with is_in_handler.set(True):
                 close()
         finally:
             if callable(previous):

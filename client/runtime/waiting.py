@@ -58,7 +58,7 @@ def may_be_working(runner: object) -> bool:
     For the handler of ``close_on_signal``, the thread that it has interrupted is another thread.
     """
     if runner is running():
-        return signals.is_closing.get()
+        return signals.is_in_handler.get()
     return runner in threading.enumerate()
 
 

@@ -354,6 +354,7 @@ class Claim:
         """
         if self._key.is_gone:
             return
+        self._hold.start_leaving()
         self._stop()
         try:
             try:
@@ -385,6 +386,13 @@ class Claim:
         """
         assert self._lost is not None
         self._lost.end(LossReason.CLOSED, closing)
+        self._lost.alert()
+
+    def record_shutdown(self, seconds: float) -> None:
+        """Implement :class:`.HeldClaim`. A queue of keys counts no attempts.
+
+        :meta private:
+        """
 
     def release_through(self, core: RecipeCore, seconds: float) -> None:
         """Implement :class:`.HeldClaim`.

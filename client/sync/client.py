@@ -31,7 +31,7 @@ from ..streams.release import RELEASE_SECONDS, closing_seconds
 from .drivers.core import SyncCore
 from .drivers.runtime import SyncRuntime
 from .namespace import Namespace, load_unary_recipes
-from .release import CloseCall, Hold, ReleaseAll, wait_for_holders
+from .release import CloseCall, Hold, Release, ReleaseAll, wait_for_holders
 lazy from ..recipes.mirroring.progress import MirrorProgress
 lazy from ..redirection import redirect
 lazy from .auth import Auth
@@ -423,6 +423,8 @@ class Client(Namespace):
             holds = self._core.stop_holders(ClientClosed("the client is closed"))
             # The holders may rely on further leases and locks, so those are released late
             release_at = deadline - min(allowed_seconds / 2, RELEASE_SECONDS)
+            seconds_left = release_at - self._caller.now()
+            self._run_all([hold.record_shutdown for hold in holds], seconds_left)
             wait_for_holders(holds, release_at, self._caller.now)
         except BaseException:  # a cancellation must not leave the leases renewed
             self._release_and_end([], deadline)
@@ -431,17 +433,21 @@ class Client(Namespace):
 
     def _release_and_end(self, holds: list[Hold], deadline: float) -> None:
         claims, leases = self._core.close(ClientClosed("the client is closed"))
-        now, share = self._caller.now, self._core.share
+        now = self._caller.now
         try:
             # A job whose lease ends first uses up an attempt, so claims go first. They get only
             # part of the time, because revoking the leases releases far more.
             for group, part in ((claims, 0.5 if leases else 1.0), (leases, 1.0)):
-                if group and not self._core.closed:
-                    releasing = ReleaseAll(group, part * max(deadline - now(), 0.0), now)
-                    share(releasing.work, releasing.workers, releasing.seconds_left)
+                releases = [each.end_on_close for each in group]
+                self._run_all(releases, part * (deadline - now()))
             wait_for_holders(holds, deadline, now)
         finally:
             self._end()
+
+    def _run_all(self, releases: list[Release], allowed_seconds: float) -> None:
+        if releases and not self._core.closed:
+            pending = ReleaseAll(releases, allowed_seconds, self._caller.now)
+            self._core.share(pending.work, pending.workers, pending.seconds_left)
 
     def close_on_signal(
         self,
@@ -465,6 +471,7 @@ class Client(Namespace):
         closing_seconds(timeout)
 
         def close() -> None:
+            self._core.shared.is_signaled = True
             if self._core.stop_background(RELEASE_SECONDS):
                 sleep(drain_seconds)
             # An override of close() may take no arguments

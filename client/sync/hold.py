@@ -18,8 +18,10 @@ from typing import Protocol
 
 from ..errors import ClientClosed
 from ..operations.lease import revoke_until_known
+from ..runtime.clock import monotonic
 from ..runtime.waiting import Event, may_be_working, running
 from ..streams.release import RELEASE_SECONDS
+from ..streams.renewal import LossReason
 from .lease import Lease, LeaseKeeper, keeper_of
 from .recipe_core import RecipeCore
 from .recipe_core.leases import release_late
@@ -30,6 +32,9 @@ class HeldClaim(Protocol):
 
     def tell_to_stop(self, closing: ClientClosed | None) -> None:
         """Set the ``lost`` signal. ``closing`` is None if only the lease is being closed."""
+
+    def record_shutdown(self, seconds: float) -> None:
+        """Write what must be known even if the holder never leaves."""
 
     def release_through(self, core: RecipeCore, seconds: float) -> None:
         """Release the claim with another core, without revoking its lease."""
@@ -48,6 +53,7 @@ class Hold:
         self._is_in_block = self._is_active = False
         self.is_kept = False
         """Whether closing has left the release to the holder."""
+        self._left_at = math.inf
         self._waiters: list[Event] = []
 
     def assign(self, runner: object, *, in_block: bool) -> None:
@@ -80,7 +86,11 @@ class Hold:
 
         A block counts even if its thread has ended, because an exit stack can move it to another.
         """
-        return self._is_active and (self._is_in_block or may_be_working(self.runners[0]))
+        if not self._is_active or self._is_in_block:
+            return self._is_active
+        # An application may give up a claim by ending its lease, as with a session of clientv3
+        has_lease = self._keeper.renewal.loss not in (LossReason.EXPIRED, LossReason.REVOKED)
+        return has_lease and may_be_working(self.runners[0])
 
     @property
     def is_caller(self) -> bool:
@@ -91,6 +101,11 @@ class Hold:
         """Tell the holder to stop."""
         if self._claim is not None:
             self._claim.tell_to_stop(closing)
+
+    def record_shutdown(self, seconds: float) -> None:
+        """See :meth:`HeldClaim.record_shutdown`."""
+        if self._claim is not None:
+            self._claim.record_shutdown(seconds)
 
     def wait(self, seconds: float = math.inf) -> None:
         """Wait until the holder has left, unless that depends on the caller."""
@@ -106,10 +121,15 @@ class Hold:
 
     # The side that holds
 
+    def start_leaving(self) -> None:
+        """Start the time that the holder may spend on its release, on whichever connection."""
+        self._left_at = min(self._left_at, monotonic())
+
     def end(self, seconds: float = RELEASE_SECONDS) -> None:
         """Record that the holder has left, and make up for a release that closing left to it."""
         try:
             if self._is_active and self.is_kept and not self._core.is_forked:
+                seconds = min(seconds, self._left_at + RELEASE_SECONDS - monotonic())
                 if call := self._core.shared.close_call:
                     seconds = min(seconds, call.seconds)
                 if seconds > 0:

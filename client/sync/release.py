@@ -7,7 +7,7 @@ See streams/release.py.
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Final, Protocol
+from typing import Final, Protocol, TypeAlias
 
 from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed
@@ -20,11 +20,8 @@ MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""
 
 
-class Held(Protocol):
-    """A resource that the client must release when it closes."""
-
-    def end_on_close(self, seconds: float) -> None:
-        """Release the resource within ``seconds``, or raise EtcdError."""
+Release: TypeAlias = Callable[[float], None]
+"""A request of a closing client. It gets the seconds that it may take, and raises EtcdError."""
 
 
 class CloseCall:
@@ -52,9 +49,13 @@ class Hold(Protocol):
 
     def stop(self, closing: ClientClosed | None) -> None: ...
 
+    def record_shutdown(self, seconds: float) -> None: ...
+
     def wait(self, seconds: float) -> None: ...
 
     def keep(self) -> None: ...
+
+    def end(self) -> None: ...
 
 
 def wait_for_holders(holds: list[Hold], deadline: float, clock: Callable[[], float]) -> None:
@@ -64,13 +65,15 @@ def wait_for_holders(holds: list[Hold], deadline: float, clock: Callable[[], flo
 
 
 class ReleaseAll:
-    """A work queue, shared by several workers, of the resources that a closing client holds."""
+    """A work queue, shared by several workers, of the requests of a closing client."""
 
-    def __init__(self, held: Iterable[Held], seconds: float, clock: Callable[[], float]) -> None:
-        self._held = deque(held)
+    def __init__(
+        self, releases: Iterable[Release], seconds: float, clock: Callable[[], float]
+    ) -> None:
+        self._releases = deque(releases)
         self._clock = clock
         self._deadline = clock() + seconds
-        self.workers = min(len(self._held), MAX_WORKERS)
+        self.workers = min(len(self._releases), MAX_WORKERS)
         """The number of workers to start."""
 
     def seconds_left(self) -> float:
@@ -79,9 +82,9 @@ class ReleaseAll:
     @shielded
     def work(self) -> None:
         """Release resources one at a time until none remain or the deadline passes."""
-        while (left := self.seconds_left()) and (held := _pop(self._held)) is not None:
+        while (left := self.seconds_left()) and (release := _pop(self._releases)) is not None:
             try:
-                held.end_on_close(left)
+                release(left)
             except Exception as error:  # the resource is released when its lease expires
                 events.unexpected_error(error)
 

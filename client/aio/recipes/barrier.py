@@ -5,7 +5,14 @@ from types import TracebackType
 from typing import Self
 
 from ...arguments import Duration, Ttl, in_seconds, wait_seconds, whole_number
-from ...errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound, WaitTimedOut
+from ...errors import (
+    ClaimLost,
+    ClientClosed,
+    EtcdError,
+    InvalidArgument,
+    LeaseNotFound,
+    WaitTimedOut,
+)
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
 from ...operations.compare import version
 from ...operations.lease import to_ttl
@@ -14,6 +21,7 @@ from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
 from ...runtime.async_waiting import cleanup, run_to_completion, running, shielded, undone_by
 from ...runtime.clock import monotonic
+from ...streams.renewal import LossReason
 from ..hold import AsyncHold
 from ..lease import AsyncLease
 from ..recipe_core import AsyncRecipeCore, kv_of
@@ -33,6 +41,8 @@ class AsyncBarrier:
         self._kv = kv_of(core)
         self.name = to_bytes(name, "name")
         self._full_name = core.full_key(self.name)
+        self._use = AsyncHold(core)
+        """Keeps a closing client from revoking the lease on which this object holds the barrier."""
 
     async def hold(self, *, lease: LeaseLike | None = None) -> bool:
         """Close the barrier. If this call is interrupted after closing it, it reopens the barrier.
@@ -67,6 +77,11 @@ class AsyncBarrier:
         self._core.begin()
         try:
             await run_to_completion(close, also_on_signal=True)
+            if revision and isinstance(lease, AsyncLease):
+                self._use.drop()
+                self._use = AsyncHold(self._core)
+                self._use.assign(running(), in_block=False)
+                self._use.begin(None, lease, is_shared=True)
         except BaseException:
             await self._undo_hold(revision)
             raise
@@ -78,6 +93,7 @@ class AsyncBarrier:
         if not revision:
             return
         core = self._core
+        self._use.drop()
 
         async def undo(seconds: float | None = None) -> None:
             await core.run_operation(commit_until_known, leave(self.name, revision), seconds)
@@ -100,7 +116,10 @@ class AsyncBarrier:
             await self._kv.delete(self.name, retry="exactly_once")
             sweeper.note_release(self._full_name, revision)
 
-        await run_to_completion(open_barrier)
+        try:
+            await run_to_completion(open_barrier)
+        finally:
+            await self._use.end()
 
     @shielded
     async def wait(self, *, timeout: Duration | None = None) -> None:
@@ -184,18 +203,30 @@ class AsyncDoubleBarrier:
 
         Raises:
             WaitTimedOut: The other participants did not finish within the barrier's ``timeout``.
+            ClaimLost: This participant's lease had ended, so the others may not have waited for it.
         """
         try:
             await self._waiter.prepare_to_leave()
-            with suppress(LeaseNotFound):
-                await self._lease.revoke()
+            await self._revoke()
             await self._waiter.await_end(monotonic() + self._wait_seconds)
         finally:
             await self._release()
 
+    async def _revoke(self) -> None:
+        known = self._lease.lost.peek()
+        self._hold.start_leaving()
+        try:
+            await self._lease.revoke()
+        except LeaseNotFound as error:
+            # An earlier call or attempt may have revoked the lease
+            was_revoked_here = known is LossReason.REVOKED or (not known and error.attempts > 1)
+            if not was_revoked_here:
+                raise ClaimLost(self._waiter.own_key, LossReason.EXPIRED.value) from error
+
     @cleanup
     async def _release(self) -> None:
         self._waiter.close()
+        self._hold.start_leaving()
         try:
             await self._lease.__aexit__(None, None, None)
         finally:

@@ -9,7 +9,7 @@ from ....base import environment
 from ...arguments import Ttl
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
-from ...errors import EtcdError
+from ...errors import ClientClosed, EtcdError
 from ...keys import KeyLike
 from ...operations.lease import to_ttl
 from ...recipes.lock_queue import holder_value
@@ -55,7 +55,7 @@ async def once(
             if await _retry_in_outage(core, what, partial(kv.count, task.done)):
                 return False
             if await _finish(work, term):
-                core.shared.check_not_closing()  # the work may have stopped early
+                _check_no_shutdown(core)
                 await _retry_in_outage(core, what, partial(_record, core, task, own_name))
                 return True
 
@@ -74,6 +74,13 @@ async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: As
         if not leadership.lost:
             raise
         return False
+
+
+def _check_no_shutdown(core: AsyncRecipeCore) -> None:
+    """Raise ClientClosed during a shutdown, for which the application may have stopped the work."""
+    if core.shared.is_signaled:
+        raise ClientClosed("the client is closing on a signal")
+    core.shared.check_not_closing()
 
 
 async def _record(core: AsyncRecipeCore, task: Task, own_name: bytes) -> None:

@@ -6,7 +6,14 @@ from types import TracebackType
 from typing import Self
 
 from ...arguments import Duration, Ttl, in_seconds, wait_seconds, whole_number
-from ...errors import ClientClosed, EtcdError, InvalidArgument, LeaseNotFound, WaitTimedOut
+from ...errors import (
+    ClaimLost,
+    ClientClosed,
+    EtcdError,
+    InvalidArgument,
+    LeaseNotFound,
+    WaitTimedOut,
+)
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
 from ...operations.compare import version
 from ...operations.lease import to_ttl
@@ -15,6 +22,7 @@ from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
 from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, run_to_completion, running, shielded, undone_by
+from ...streams.renewal import LossReason
 from ..hold import Hold
 from ..lease import Lease
 from ..recipe_core import RecipeCore, kv_of
@@ -34,6 +42,8 @@ class Barrier:
         self._kv = kv_of(core)
         self.name = to_bytes(name, "name")
         self._full_name = core.full_key(self.name)
+        self._use = Hold(core)
+        """Keeps a closing client from revoking the lease on which this object holds the barrier."""
 
     def hold(self, *, lease: LeaseLike | None = None) -> bool:
         """Close the barrier. If this call is interrupted after closing it, it reopens the barrier.
@@ -68,6 +78,11 @@ class Barrier:
         self._core.begin()
         try:
             run_to_completion(close, also_on_signal=True)
+            if revision and isinstance(lease, Lease):
+                self._use.drop()
+                self._use = Hold(self._core)
+                self._use.assign(running(), in_block=False)
+                self._use.begin(None, lease, is_shared=True)
         except BaseException:
             self._undo_hold(revision)
             raise
@@ -79,6 +94,7 @@ class Barrier:
         if not revision:
             return
         core = self._core
+        self._use.drop()
 
         def undo(seconds: float | None = None) -> None:
             core.run_operation(commit_until_known, leave(self.name, revision), seconds)
@@ -101,7 +117,10 @@ class Barrier:
             self._kv.delete(self.name, retry="exactly_once")
             sweeper.note_release(self._full_name, revision)
 
-        run_to_completion(open_barrier)
+        try:
+            run_to_completion(open_barrier)
+        finally:
+            self._use.end()
 
     @shielded
     def wait(self, *, timeout: Duration | None = None) -> None:
@@ -185,18 +204,30 @@ class DoubleBarrier:
 
         Raises:
             WaitTimedOut: The other participants did not finish within the barrier's ``timeout``.
+            ClaimLost: This participant's lease had ended, so the others may not have waited for it.
         """
         try:
             self._waiter.prepare_to_leave()
-            with suppress(LeaseNotFound):
-                self._lease.revoke()
+            self._revoke()
             self._waiter.await_end(monotonic() + self._wait_seconds)
         finally:
             self._release()
 
+    def _revoke(self) -> None:
+        known = self._lease.lost.peek()
+        self._hold.start_leaving()
+        try:
+            self._lease.revoke()
+        except LeaseNotFound as error:
+            # An earlier call or attempt may have revoked the lease
+            was_revoked_here = known is LossReason.REVOKED or (not known and error.attempts > 1)
+            if not was_revoked_here:
+                raise ClaimLost(self._waiter.own_key, LossReason.EXPIRED.value) from error
+
     @cleanup
     def _release(self) -> None:
         self._waiter.close()
+        self._hold.start_leaving()
         try:
             self._lease.__exit__(None, None, None)
         finally:

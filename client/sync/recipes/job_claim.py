@@ -77,6 +77,8 @@ class JobClaim:
         self.taken: Taken | None = None
         self.lost: JobLoss | None = None
         self.hold = Hold(core)
+        self._needs_discount = True
+        """False once the worker is settling the job, or a shutdown has been recorded."""
         self._last_bid: Bid | None = None
         self._pending: Bid | None = None
         """The bid to withdraw if the application never gets its job."""
@@ -255,7 +257,7 @@ class JobClaim:
 
     def _remove_by(self, commit: Callable[[], TxnResult]) -> None:
         assert self.taken is not None
-        self._stop_checks()
+        self._start_settling()
         try:
             if is_lost(commit()):
                 raise ClaimLost(self.taken.claim.key, "its lease is gone")
@@ -302,7 +304,7 @@ class JobClaim:
     def _release_with(self, candidates: list[Txn], delay_seconds: float = 0) -> None:
         """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
-        self._stop_checks()
+        self._start_settling()
         self._set_on_close((lambda: candidates[0]) if candidates else None)
         try:
             if candidates:
@@ -349,7 +351,9 @@ class JobClaim:
         self._note_release()
         self._end_lease()
 
-    def _stop_checks(self) -> None:
+    def _start_settling(self) -> None:
+        self._needs_discount = False
+        self.hold.start_leaving()
         if self.lost is not None:
             self.lost.stop_checks()
 
@@ -387,6 +391,16 @@ class JobClaim:
         """Implement :class:`.HeldClaim`."""
         assert self.lost is not None
         self.lost.end(LossReason.CLOSED, closing)
+        self.lost.alert()
+
+    def record_shutdown(self, seconds: float) -> None:
+        """Discount the attempt now, because the process may end before the worker does."""
+        if (taken := self.taken) is None or not self._needs_discount or not self.may_refund:
+            return
+        # The worker may still finish the job, and must then delete the discount too
+        self.taken = replace(taken, side_keys=self._keys.side_keys_of(self._keys.id_of(taken.job)))
+        self._give_up(self._keys.discount(taken), seconds)
+        self._needs_discount = False
 
     def release_through(self, core: RecipeCore, seconds: float) -> None:
         """Implement :class:`.HeldClaim`."""
@@ -407,11 +421,8 @@ class JobClaim:
 
     def end_on_close(self, seconds: float) -> None:
         """Release the job as the client closes, unless its worker is still at work."""
-        if self.hold.is_kept and (taken := self.taken):
-            if self.may_refund:  # now, because the process may end before the worker does
-                side_keys = self._keys.side_keys_of(self._keys.id_of(taken.job))
-                self.taken = replace(taken, side_keys=side_keys)
-                self._give_up(self._keys.discount(taken), seconds)
+        if self.hold.is_kept:
+            self.record_shutdown(seconds)
         elif (build := self._on_close) is not None:
             self._give_up(build(), seconds)
             self._set_on_close(None)

@@ -10,7 +10,7 @@ from ....base import environment
 from ...arguments import Ttl
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
-from ...errors import EtcdError
+from ...errors import ClientClosed, EtcdError
 from ...keys import KeyLike
 from ...operations.lease import to_ttl
 from ...recipes.lock_queue import holder_value
@@ -56,7 +56,7 @@ def once(
             if _retry_in_outage(core, what, partial(kv.count, task.done)):
                 return False
             if _finish(work, term):
-                core.shared.check_not_closing()  # the work may have stopped early
+                _check_no_shutdown(core)
                 _retry_in_outage(core, what, partial(_record, core, task, own_name))
                 return True
 
@@ -75,6 +75,13 @@ def _finish(work: Callable[[Leadership], object], term: Term) -> bool:
         if not leadership.lost:
             raise
         return False
+
+
+def _check_no_shutdown(core: RecipeCore) -> None:
+    """Raise ClientClosed during a shutdown, for which the application may have stopped the work."""
+    if core.shared.is_signaled:
+        raise ClientClosed("the client is closing on a signal")
+    core.shared.check_not_closing()
 
 
 def _record(core: RecipeCore, task: Task, own_name: bytes) -> None:

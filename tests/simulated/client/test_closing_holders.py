@@ -216,3 +216,65 @@ async def test_a_participant_of_a_double_barrier_is_not_done_while_its_block_run
         await etcd.close()
     assert ends
     await worker
+
+
+@each_claim
+async def test_a_holder_is_told_through_its_callback(etcd, kind):
+    claim, told = await claim_of(kind, etcd, is_shared=False), asyncio.Event()
+
+    async def work():
+        with suppress(ClientClosed):
+            async with claim:
+                claim.lost.add_callback(lambda _: told.set())
+                await told.wait()
+
+    worker = asyncio.create_task(work())
+    await asyncio.sleep(PROMPT)
+    await etcd.close()
+    assert worker.done()
+
+
+async def test_running_jobs_are_discounted_while_closing_waits(etcd, direct):
+    """A long timeout must help a client that has many jobs, or that is far from etcd."""
+    holder = await hold(await claim_of("job", etcd, is_shared=False), 5, [])
+    closing = asyncio.create_task(etcd.close(timeout=20))
+    await asyncio.sleep(PROMPT)
+    assert await direct.count("door.queue/withdrawn/", prefix=True) == 1
+    await asyncio.gather(closing, holder)
+    async with direct.queue("door").take(ttl=TTL) as job:
+        assert job.attempts == 1
+
+
+@each_claim
+async def test_a_prompt_holder_does_not_outlast_closing_in_an_outage(etcd_cluster, etcd, kind):
+    holder = await hold(await claim_of(kind, etcd, is_shared=False), 0, [])
+    await etcd_cluster[0].stop()
+    began = now()
+    await asyncio.gather(etcd.close(), holder)
+    assert now() - began <= 2 + PROMPT
+
+
+async def test_a_claim_that_ended_with_its_lease_is_not_waited_for(etcd):
+    lease = await etcd.lease(TTL).open()
+    await etcd.lock("door", lease=lease).open()
+    await lease.revoke()
+    began = now()
+    await asyncio.create_task(etcd.close())
+    assert now() - began <= PROMPT
+
+
+async def test_a_barrier_on_a_lease_stays_closed_while_its_holder_works(etcd, direct):
+    ends = []
+
+    async def migrate():
+        async with etcd.lease(TTL) as lease:
+            await etcd.barrier("migration").hold(lease=lease)
+            await asyncio.sleep(3)
+            ends.append(True)
+
+    worker = asyncio.create_task(migrate())
+    await asyncio.sleep(PROMPT)
+    await etcd.close()
+    await direct.barrier("migration").wait(timeout=1 + PROMPT)
+    assert ends
+    await worker

@@ -2,10 +2,11 @@
 
 import asyncio
 from contextlib import suppress
+from unittest.mock import patch
 
 import pytest
 
-from etcd_pinwheel import ClaimLost, LossReason
+from etcd_pinwheel import ClaimLost, ClientClosed, LossReason
 from etcd_pinwheel.client.interceptors import AttemptFailed, Code, Delivery
 from etcd_pinwheel.protos import rpcs
 from tests.support.client.interceptors import interceptor
@@ -146,3 +147,22 @@ async def test_once_does_not_record_a_coroutine_that_ignores_its_cancellation(et
 
     assert await etcd.once("job", work)
     assert runs == [0, 0]
+
+
+async def test_once_does_not_record_a_job_that_ends_during_the_drain(etcd, direct):
+    with patch("etcd_pinwheel.client.aio.client.close_on_signal") as install:
+        etcd.close_on_signal(drain=5)
+    await etcd.register("web", "10.0.0.7:80").open()
+    job = asyncio.create_task(etcd.once("job", lambda _: asyncio.sleep(2)))
+    await asyncio.sleep(1)
+    await install.call_args.args[0]()
+    with pytest.raises(ClientClosed):
+        await job
+    assert await direct.count("job.once/done/", prefix=True) == 0
+
+
+async def test_a_lost_participant_of_a_double_barrier_raises(etcd, direct):
+    with ends_with_loss("expired"):
+        async with etcd.double_barrier("step", 1, ttl=TTL):
+            (lease_id,) = await direct.leases.list()
+            await direct.leases.revoke(lease_id)

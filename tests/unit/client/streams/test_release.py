@@ -30,14 +30,14 @@ class Thing:
 def test_a_failed_release_does_not_stop_the_others() -> None:
     clock = [0.0]
     things = [Thing(clock, 0.1), Thing(clock, 0.1, fails=True), Thing(clock, 0.1)]
-    ReleaseAll(things, 2.0, lambda: clock[0]).work()
+    ReleaseAll([thing.end_on_close for thing in things], 2.0, lambda: clock[0]).work()
     assert [thing.released for thing in things] == [True, False, True]
 
 
 def test_all_releases_share_one_timeout() -> None:
     clock = [0.0]
     things = [Thing(clock, 1.5), Thing(clock, 1.5), Thing(clock, 1.5)]
-    ReleaseAll(things, 2.0, lambda: clock[0]).work()
+    ReleaseAll([thing.end_on_close for thing in things], 2.0, lambda: clock[0]).work()
     assert [thing.allowed for thing in things] == [2.0, 0.5, None]
     assert clock == [2.0]
 
