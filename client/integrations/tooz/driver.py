@@ -68,7 +68,7 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
         self._session = CoordinatorSession(_bytes(self._member_id), self._settings)
 
     def stop(self) -> None:
-        """Leave all groups and release all locks. If etcd is unreachable, they expire instead."""
+        """Leave all groups and release the locks that are not in use. In an outage, they expire."""
         with suppress(ToozError):  # Give queued requests a moment to finish.
             self._submit(lambda _: None).get(RELEASE_SECONDS)
         # Close the session before tooz's own shutdown, which would hang while etcd is unreachable.
