@@ -37,6 +37,8 @@ EXCEPTIONS = {
     ("server_stub/acceptor.py", "socket.socket(unix_family())"),
     ("server_stub/replication/state_transfer.py", "threading.Event()"),  # only a flag
     ("server_stub/services/passwords.py", "os.urandom"),  # a password that never matches
+    ("server_stub/storage/data_dir.py", "os.urandom"),  # a temporary file's name
+    ("server_stub/storage/lmdb_file.py", "os.urandom"),  # a temporary file's name
 }
 
 
