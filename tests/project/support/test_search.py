@@ -391,6 +391,12 @@ def test_unexpected_exception_is_detected(plant):
     assert broken_rules() == {"safety.crash"}
 
 
+def test_a_gateway_applies_to_its_own_run_only(monkeypatch):
+    monkeypatch.setattr("tests.support.search.world.GATEWAY_HEADER", {})
+    plans = [Plan(0, size=1, proxy=proxy) for proxy in ("gateway", None, "gateway")]
+    assert [bool(run(plan, faults_only=True).crash) for plan in plans] == [True, False, True]
+
+
 def test_a_run_that_cannot_be_canceled_leaves_no_patch(monkeypatch):
     async def hang(*_):
         tasks.append(asyncio.current_task())

@@ -7,7 +7,8 @@ from unittest import mock
 from etcd_pinwheel.client.streams import watcher
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code, Refusal, Refused
-from etcd_pinwheel.server_stub.api import interceptor, watch
+from etcd_pinwheel.server_stub import api
+from etcd_pinwheel.server_stub.api import watch
 from etcd_pinwheel.server_stub.api.call import Pieces
 
 GATEWAY_HEADER = {"authorization": "Bearer for-a-gateway"}
@@ -105,5 +106,6 @@ def _limit_response(method):
 
 
 def _wrapping_methods(wrap):
-    guarded = interceptor.guarded
-    return mock.patch.object(interceptor, "guarded", lambda *args: wrap(guarded(*args)))
+    # The package imports it lazily, and would keep whatever its own module had at that moment
+    guarded = api.guarded
+    return mock.patch.object(api, "guarded", lambda *args: wrap(guarded(*args)))
