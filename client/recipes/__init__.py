@@ -13,7 +13,8 @@ Job queues             job_keys, job_rules,        job_queue, job_claim, job_sea
 Barriers, parties      lock_queue, barrier_rounds  barrier, barrier_waiter, party
 Atomic updates         (operations/stm)            transaction, turns
 Watch caches           mirroring                   mirror, live_view
-Cluster mirrors        mirroring                   mirror_maker, mirror_copy, mirror_stop
+Cluster mirrors        mirroring                   mirror_maker, mirror_copy, mirror_stop,
+                                                   mirror_ttls, mirror_chain
 Service discovery      discovery                   services, registration, presence
 Dynamic configuration  configuration               settings, releases, release_*
 =====================  ==========================  ================================================

@@ -1,7 +1,7 @@
 """Continuous replication of a prefix to another cluster."""
 
 import math
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from datetime import UTC, datetime
 from types import TracebackType
@@ -32,6 +32,7 @@ from ...recipes.mirroring.copying import (
     Route,
     Write,
     compare,
+    known_ttls,
     next_page_keys,
     only_leases,
     share,
@@ -49,8 +50,9 @@ from ..kv import AsyncKV
 from ..recipe_core import AsyncRecipeCore, core_of, kv_of
 from ..recipe_core.watches import watch_after
 from ..watch import AsyncWatch
+from .mirror_chain import AsyncChainCheck
 from .mirror_copy import MAX_OPS, AsyncMirrorCopy, look_at, read_page
-from .mirror_ttls import read_ttls
+from .mirror_ttls import AsyncTtlReader
 from .watch_loop import AsyncWatchLoop
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
@@ -60,6 +62,8 @@ CHECKPOINT_INTERVAL_SECONDS: Final = 10.0
 """Interval between progress writes while the source is idle."""
 ADVANCE_TIMEOUT_SECONDS: Final = 3 * MEASURE_INTERVAL_SECONDS
 """Time to wait for a newer revision when the revision to read is compacted."""
+TTL_WAIT_SECONDS: Final = 1.0
+"""Time that received changes wait for the TTLs of their leases."""
 
 
 class _Target(NamedTuple):
@@ -97,6 +101,8 @@ class AsyncMirrorMaker:
         self._merge = merge
         self._start_revision = start_revision
         self._copy = AsyncMirrorCopy(destination, route, max_txn_ops)
+        self._ttls = AsyncTtlReader(core)
+        self._chain = AsyncChainCheck(self._source, route.prefix)
         self._meter = LagMeter()
         self._watch_loop = AsyncWatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
         self._condition = self._watch_loop.condition
@@ -141,6 +147,8 @@ class AsyncMirrorMaker:
     async def sync(self, *, timeout: Duration | None = None) -> None:
         """Wait until every write that completed before this call has reached the destination.
 
+        This includes the TTLs of their leases.
+
         Args:
             timeout: Seconds to wait. None waits indefinitely.
 
@@ -159,7 +167,7 @@ class AsyncMirrorMaker:
         while True:
             is_idle = monotonic() - since >= idle_seconds
             if self._has_reached(target, is_idle=is_idle):
-                return
+                break
             left = min(read_seconds, deadline - monotonic())
             if is_idle and left > 0 and self._needs_last_put(target):
                 try:
@@ -175,6 +183,10 @@ class AsyncMirrorMaker:
             await self._wait_for_update(deadline, idle_seconds)
             if self._meter.reached != reached:
                 reached, since = self._meter.reached, monotonic()
+        # Otherwise a planned cutover could strand keys
+        incomplete = set(self._copy.without_ttl.copy().values())
+        while not incomplete.isdisjoint(self._copy.without_ttl.copy().values()):
+            await self._wait_for_update(deadline)
 
     @shielded
     async def wait(self, timeout: Duration | None = None) -> None:
@@ -217,8 +229,12 @@ class AsyncMirrorMaker:
             raise InvalidArgument(f"{name} can only be opened once; create a new one")
         self._open_called = True
         self._core.begin()
+        await self._chain.update()
         await self._copy.take_over(
-            self._source, overwrite=self._overwrite, start_revision=self._start_revision
+            self._source,
+            overwrite=self._overwrite,
+            start_revision=self._start_revision,
+            chained=self._chain.is_chained,
         )
         self._watch_loop.start(self._watch_loop.run)
         self._watch_loop.start(self._measure)
@@ -305,13 +321,13 @@ class AsyncMirrorMaker:
             await self._copy.write((), **MirrorProgress.restart(found.revision, now))
 
     async def _record_leases(self) -> None:
-        """Record the leases of the keys that a mirror of release 1.1 copied without them.
+        """Record the leases of the keys that came from a snapshot or a mirror of release 1.1.
 
         No value changes. The watch delivers every key that differs, with its lease.
         """
 
-        async def write(difference: PageDiff, there: Page) -> None:
-            if writes := only_leases(difference, there):
+        async def write(difference: PageDiff, here: Page, there: Page) -> None:
+            if writes := only_leases(difference, here, there, self._position):
                 await self._write_page(writes)
             self._unrecorded_key = difference.next_key
 
@@ -333,6 +349,7 @@ class AsyncMirrorMaker:
             except Compacted as error:
                 if not await self._advance(watch):
                     raise error from None
+            await self._write_findings()
             self._watch_loop.backoff.reset()
         with self._condition:
             self._meter.complete(self._position, self._copy.progress.synced_at)
@@ -352,7 +369,7 @@ class AsyncMirrorMaker:
     async def _compare_page(self, next_key: bytes) -> None:
         copy = self._copy
 
-        async def write(difference: PageDiff, _: Page) -> None:
+        async def write(difference: PageDiff, *_: Page) -> None:
             then = copy.progress.compared(
                 self._position, difference.keys, difference.next_key, difference.latest
             )
@@ -362,9 +379,12 @@ class AsyncMirrorMaker:
         self._reached(self._position)
 
     async def _process_page(
-        self, next_key: bytes, revision: int, write: Callable[[PageDiff, Page], Awaitable[None]]
+        self,
+        next_key: bytes,
+        revision: int,
+        write: Callable[[PageDiff, Page, Page], Awaitable[None]],
     ) -> None:
-        """Compare a page, pass the result and the destination's page to ``write``, and time it."""
+        """Compare a page, pass the result and both clusters' pages to ``write``, and time it."""
         copy, prefix, limit = self._copy, self._route.prefix, self._page_keys
         first = next_key or prefix or b"\0"
         began = monotonic()
@@ -373,7 +393,8 @@ class AsyncMirrorMaker:
                 self._source, first, prefix, limit, windows=self._windows, revision=revision
             )
             there = await copy.page(next_key, limit)
-            await write(compare(self._route.source_page(found), there, copy.recorded), there)
+            here = self._route.source_page(found)
+            await write(compare(here, there, copy.recorded), here, there)
         except TimedOut:  # the network may be slow
             self._page_keys = max(1, limit // 4)
             raise
@@ -381,10 +402,24 @@ class AsyncMirrorMaker:
         self._page_keys = next_page_keys(limit, found.kvs, was_quick=was_quick)
 
     async def _write_page(self, writes: list[Write], **progress: Any) -> None:
-        await self._copy.write_page(with_ttls(writes, await self._read_ttls(writes)), **progress)
+        lease_ids = {each.lease for each in writes if each.lease}
+        cluster_id = self._copy.progress.cluster_id
+        ttls = await self._ttls.read(cluster_id, lease_ids, self._core.resolve_timeout())
+        await self._copy.write_page(with_ttls(writes, ttls), **progress)
 
-    async def _read_ttls(self, writes: Iterable[Write]) -> dict[int, int]:
-        return await read_ttls(self._core, self._copy.progress.cluster_id, writes)
+    async def _write_findings(self) -> None:
+        """Store what :meth:`_inspect_source` has found. Only the replication worker may write."""
+        copy = self._copy
+        if ttls := self._ttls.take_late():
+            records = [each for each in copy.without_ttl.values() if each.lease in ttls]
+            if records:
+                await copy.write_page(with_ttls(records, ttls))
+                with self._condition:
+                    self._condition.notify_all()
+        if self._chain.is_chained and not copy.progress.chained:
+            await copy.write((), chained=True)
+        elif copy.progress.chained and self._chain.has_ended_by(self._position):
+            await copy.write((), chained=False)
 
     async def _apply_watch(self) -> None:
         """Apply the source's changes, first finishing the key comparison if it is incomplete."""
@@ -398,13 +433,23 @@ class AsyncMirrorMaker:
                 if self._copy.progress.leased is None:
                     await self._record_leases()
                 await self._compare_keys(watch)
-                while (
-                    batch := await watch.next_batch()
-                ) is not None and not self._watch_loop.is_over:
-                    await self._apply_next(watch, batch)
-                    self._watch_loop.backoff.reset()
+                await self._apply_changes(watch)
             finally:
                 self._watch = None
+
+    async def _apply_changes(self, watch: AsyncWatch) -> None:
+        """Apply changes until the watch or the mirror is closed."""
+        while True:
+            try:
+                batch = await watch.next_batch(MEASURE_INTERVAL_SECONDS)
+            except WaitTimedOut:  # not every source reports the progress of an idle watch
+                pass
+            else:
+                if batch is None or self._watch_loop.is_over:
+                    return
+                await self._apply_next(watch, batch)
+                self._watch_loop.backoff.reset()
+            await self._write_findings()
 
     async def _apply_next(self, watch: AsyncWatch, batch: WatchBatch | None) -> None:
         """Apply a batch and those that have arrived after it, or a progress notification."""
@@ -435,10 +480,13 @@ class AsyncMirrorMaker:
         merges = self._merge or self._is_comparing  # the replica mixes revisions until then anyway
         groups = [batches] if merges else [[batch] for batch in batches]
         # Reading the TTLs of all revisions at once saves a round trip to the source for each
-        end = self._copy.progress.next_key
-        ttls = await self._read_ttls(
-            write for group in groups for write in step(group, self._route, end=end).writes
-        )
+        progress = self._copy.progress
+        steps = (step(group, self._route, end=progress.next_key) for group in groups)
+        lease_ids = {write.lease for each in steps for write in each.writes if write.lease}
+        ttls = await self._ttls.read(progress.cluster_id, lease_ids, TTL_WAIT_SECONDS)
+        if len(ttls) < len(lease_ids):
+            # The source may be gone for good, and these changes then exist nowhere else
+            ttls = known_ttls(self._copy.recorded.values(), batches) | ttls
         for group in groups:
             await self._write_revisions(group, ttls)
             self._watch_loop.backoff.reset()
@@ -507,11 +555,24 @@ class AsyncMirrorMaker:
                     self._meter.ask(Question(now, found.revision))
                 if (watch := self._watch) is not None:
                     await watch.request_progress()
+                await self._inspect_source(found.revision)
             except ClientClosed:
                 return
             except Exception:  # the replication worker reports the error
                 pass
             await sleep(MEASURE_INTERVAL_SECONDS)
+
+    async def _inspect_source(self, revision: int) -> None:
+        """Read what replication must not wait for: missing TTLs, and mirrors into the source."""
+        if revision < self._position:  # a source that has lost its data has lost its leases too
+            return
+        try:
+            await self._ttls.retry(self._copy.without_ttl.copy().values())
+        except ClientClosed:
+            raise
+        except Exception as error:
+            self._report(error)
+        await self._chain.update(revision)
 
     # State
 

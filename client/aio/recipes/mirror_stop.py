@@ -1,5 +1,6 @@
 """The end of a mirror into this cluster, which starts the expiry of the keys that had a lease."""
 
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final
@@ -17,9 +18,18 @@ from ...errors import (
 from ...keys import KeyLike, text_of, to_bytes
 from ...operations.compare import mod_revision
 from ...operations.lease import ensure_granted
-from ...operations.txn import Txn
-from ...recipes.mirroring.leased_keys import LeasedKey, records_prefix, summary_key
-from ...recipes.mirroring.progress import MirrorProgress, progress_key
+from ...operations.txn import Op, Txn, get, put
+from ...recipes.mirroring.contents import shown
+from ...recipes.mirroring.leased_keys import UNKNOWN_TTL, LeasedKey, records_prefix
+from ...recipes.mirroring.progress import (
+    TOMBSTONE,
+    MirrorProgress,
+    has_checkpoint,
+    has_tombstone,
+    last_checkpoint,
+    progress_key,
+)
+from ...results import PutResult, RangeResult, TxnResult
 from ...runtime import events
 from ..kv import AsyncKV
 from ..recipe_core import core_of
@@ -28,6 +38,8 @@ from .fan_out import AsyncFanOut
 
 BATCH_KEYS: Final = 63
 """Keys per transaction. Each takes two of etcd's 128 operations, and nesting takes one more."""
+MAX_NAMED_KEYS: Final = 20
+"""Keys with an unknown TTL that one warning names."""
 
 
 async def stop_mirror(
@@ -35,30 +47,58 @@ async def stop_mirror(
 ) -> MirrorProgress | None:
     """Implement :meth:`AsyncClient.stop_mirror`."""
     prefix = to_bytes(dest_prefix, "dest_prefix")
-    key = progress_key(prefix)
-    deleted = await kv.delete(key, prev_kv=True, retry="exactly_once", timeout=timeout)
-    progress = MirrorProgress.of(deleted.prev_kvs[0].value) if deleted else None
+    progress = await _leave_tombstone(kv, prefix, timeout)
     if progress is not None and progress.leased == 0:
         return progress
 
     expiry = AsyncExpiry(kv, prefix, progress, timeout)
     try:
         await expiry.start()
-    except PermissionDenied as error:
-        if expiry.stranded:
-            reason = f"{error}. Call stop_mirror() again as a user who may write the prefix"
-            events.mirror_keys_stranded(text_of(prefix), expiry.stranded, reason)
+    except PermissionDenied:
+        if expiry.remaining:
+            needed = shown(core_of(kv).full_key(prefix))
+            reason = f"grant readwrite on the prefix {needed}, and call stop_mirror() again"
+            events.mirror_keys_stranded(text_of(prefix), expiry.remaining, reason)
     except EtcdError as error:
         error.add_note(
             "The mirror is stopped. Call stop_mirror() again so that leased keys expire."
         )
         raise
-    if expiry.progress is None:
+    if unknown := expiry.without_ttl:
+        names = ", ".join(map(shown, unknown[:MAX_NAMED_KEYS]))
+        reason = (
+            f"the source did not report the TTL of {names}. Delete or overwrite these keys,"
+            " and call stop_mirror() again to list any others"
+        )
+        events.mirror_keys_stranded(text_of(prefix), len(unknown), reason)
+    if progress is None:
         return None
-    if expiry.progress.leased is None:
-        reason = "the mirror did not record leases. Delete the copied locks and other leased keys"
+    if progress.leased is None:
+        cause = "the mirror did not record leases"
+        if progress.chained:
+            cause = "the source is itself a mirror, whose copies have no leases"
+        reason = f"{cause}. Delete the copied locks and other leased keys"
         events.mirror_keys_stranded(text_of(prefix), None, reason)
-    return replace(expiry.progress, stranded=expiry.stranded)
+    return replace(progress, stranded=expiry.remaining + len(unknown))
+
+
+async def _leave_tombstone(
+    kv: AsyncKV, dest_prefix: bytes, timeout: Duration | None
+) -> MirrorProgress | None:
+    """Stop the mirror. Return its checkpoint, or the one that an unfinished call has saved."""
+    key = progress_key(dest_prefix)
+    txn = Txn().when(has_checkpoint(key)).then(put(key, TOMBSTONE, prev_kv=True))
+    response = await kv.commit(txn.otherwise(get(key)), retry="exactly_once", timeout=timeout)
+    (result,) = response.responses
+    if isinstance(result, PutResult):
+        found = result.prev_kv
+    else:
+        assert isinstance(result, RangeResult)
+        found = result[0] if result else None
+    progress = None if found is None else last_checkpoint(found.value)
+    if progress is not None and progress.chained:
+        return replace(progress, leased=None)
+    return progress
 
 
 class AsyncExpiry:
@@ -79,23 +119,27 @@ class AsyncExpiry:
         self._core = core_of(kv)
         self._dest_prefix = dest_prefix
         self._seconds = self._core.resolve_timeout(timeout)
-        self.progress = progress
-        """The last checkpoint, which an earlier call may have saved."""
-        self.stranded = 0 if progress is None else progress.leased or 0
-        """The number of keys whose expiry has not started."""
+        self._key = progress_key(dest_prefix)
+        self._progress = progress
+        self.remaining = 0 if progress is None else progress.leased or 0
+        """The number of records that have not been handled."""
+        self.without_ttl: list[bytes] = []
+        """The keys that stay, because any TTL might delete them too early."""
 
     async def start(self) -> None:
         """Attach each recorded key to a lease with its full TTL, unless it was overwritten."""
-        summary = summary_key(self._dest_prefix)
-        if self.progress is not None:
-            value = self.progress.to_bytes()
-            await self._kv.put(summary, value, retry="at_least_once", timeout=self._seconds)
-        elif saved := await self._kv.get(summary, timeout=self._seconds):
-            self.progress = MirrorProgress.of(saved.value)
+        if self._progress is not None:  # a later call returns it, if this one does not finish
+            await self._commit([put(self._key, TOMBSTONE + self._progress.to_bytes())])
+        records = await self._read_records()
+        self.remaining = len(records)
+        if records and self._progress is None:  # release 1.1 stops a mirror without a tombstone
+            txn = Txn().when(mod_revision(self._key) == 0).then(put(self._key, TOMBSTONE))
+            await self._kv.commit(txn, retry="at_least_once", timeout=self._seconds)
 
-        await self._attach_all(await self._read_records())
-        if self.progress is not None:
-            await self._kv.delete(summary, retry="at_least_once", timeout=self._seconds)
+        await self._in_batches([r for r in records if r.ttl_seconds != UNKNOWN_TTL], self._attach)
+        await self._in_batches([r for r in records if r.ttl_seconds == UNKNOWN_TTL], self._check)
+        if self._progress is not None and not self.without_ttl:
+            await self._commit([put(self._key, TOMBSTONE)])
 
     async def _read_records(self) -> list[LeasedKey]:
         prefix = records_prefix(self._dest_prefix)
@@ -104,28 +148,40 @@ class AsyncExpiry:
             found += filter(None, (LeasedKey.of(record, self._dest_prefix) for record in page))
         return sorted(found)
 
-    async def _attach_all(self, keys: list[LeasedKey]) -> None:
-        self.stranded, batch_keys = len(keys), BATCH_KEYS
-        while self.stranded:
-            done = len(keys) - self.stranded
-            batch = keys[done : done + batch_keys]
+    async def _in_batches(
+        self, keys: list[LeasedKey], handle: Callable[[list[LeasedKey]], Awaitable[None]]
+    ) -> None:
+        done, batch_keys = 0, BATCH_KEYS
+        while batch := keys[done : done + batch_keys]:
             try:
-                await self._attach(batch)
+                await handle(batch)
             except Refused as error:
                 if len(batch) == 1 or not _needs_smaller_batch(error):
                     raise
                 batch_keys = len(batch) // 2
             else:
-                self.stranded -= len(batch)
+                done += len(batch)
+                self.remaining -= len(batch)
 
     async def _attach(self, batch: list[LeasedKey]) -> None:
         one_per_lease = {each.lease_id: each for each in batch}
         await AsyncFanOut(one_per_lease.values(), self._start_lease).run(self._core)
-        ops = [op for each in batch for op in each.expiry_ops()]
-        txn = Txn().when(mod_revision(progress_key(self._dest_prefix)) == 0).then(*ops)
+        await self._commit([op for each in batch for op in each.expiry_ops()])
+
+    async def _check(self, batch: list[LeasedKey]) -> None:
+        """Find the keys that are still the mirror's copies, and delete the others' records."""
+        response = await self._commit([each.check_op() for each in batch])
+        for each, result in zip(batch, response.responses, strict=True):
+            assert isinstance(result, TxnResult)
+            if result.succeeded:
+                self.without_ttl.append(each.key)
+
+    async def _commit(self, ops: Sequence[Op | Txn]) -> TxnResult:
+        txn = Txn().when(has_tombstone(self._key)).then(*ops)
         response = await self._kv.commit(txn, retry="at_least_once", timeout=self._seconds)
         if not response.succeeded:
             raise MirrorConflict("a new mirror into this prefix has started during stop_mirror()")
+        return response
 
     async def _start_lease(self, key: LeasedKey) -> None:
         """Grant a key's lease, or renew it if an earlier batch or call has granted it."""

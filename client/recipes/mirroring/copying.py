@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from ...operations.txn import Op, Txn, delete, put
 from ...results import KeyValue, RangeResult
 from ...streams.watch import EventType, WatchBatch
-from .leased_keys import record_value, records_prefix
+from .leased_keys import UNKNOWN_TTL, record_value, records_prefix
 from .progress import OWN_KEYS
 
 PAGE_KEYS: Final = 1000
@@ -29,13 +29,32 @@ class Write(NamedTuple):
     """The new value, or None to delete the key."""
     lease: int = 0
     """The ID of the key's lease in the source, or 0."""
-    ttl_seconds: int = 0
+    ttl_seconds: int = UNKNOWN_TTL
     """The TTL of that lease, once :func:`with_ttls` has added it."""
+    copied_at: int = 0
+    """The mod_revision of an existing copy. If it is set, only the key's record is written."""
 
 
 def with_ttls(writes: Iterable[Write], ttls: Mapping[int, int]) -> list[Write]:
-    """Add the TTLs, given by lease ID, to the writes of leased keys."""
-    return [each._replace(ttl_seconds=ttls[each.lease]) if each.lease else each for each in writes]
+    """Add the TTLs, given by lease ID, to the writes of leased keys. Some may be missing."""
+    return [
+        each._replace(ttl_seconds=ttls[each.lease]) if each.lease in ttls else each
+        for each in writes
+    ]
+
+
+def known_ttls(recorded: Iterable[Write], batches: Iterable[WatchBatch]) -> dict[int, int]:
+    """Return the recorded TTL of each lease that keeps a copied key throughout some revisions.
+
+    Any other lease may have ended, and its ID may have been granted again with a longer TTL.
+    """
+    intact = {each.key: each for each in recorded if each.ttl_seconds != UNKNOWN_TTL}
+    for batch in batches:
+        for event in batch.events:
+            lease = event.kv.lease if event.type is EventType.PUT else 0
+            if event.key in intact and intact[event.key].lease != lease:
+                del intact[event.key]
+    return {each.lease: each.ttl_seconds for each in intact.values()}
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +103,9 @@ class Route:
             return delete(record_key)
         digest = sha256(b"%d %d %s" % (write.lease, write.ttl_seconds, scope)).digest()
         lease_id = int.from_bytes(digest[:8]) >> 1 or 1
-        return put(record_key, record_value(lease_id, write.ttl_seconds))
+        return put(
+            record_key, record_value(lease_id, write.ttl_seconds, write.lease, write.copied_at)
+        )
 
     def source_page(self, found: RangeResult) -> Page:
         """Convert a range read of the source to a page."""
@@ -150,10 +171,25 @@ def compare(source: Page, destination: Page, recorded: Container[bytes] = ()) ->
     )
 
 
-def only_leases(difference: PageDiff, destination: Page) -> list[Write]:
-    """Return the writes that record a lease and leave the destination's value as it is."""
-    values = {key: kv.value for key, kv in destination.kvs.items()}
-    return [each for each in difference.writes if each.lease and values.get(each.key) == each.value]
+def only_leases(
+    difference: PageDiff, source: Page, destination: Page, revision: int
+) -> list[Write]:
+    """Return the writes that record a lease, for a copy that reflects a source revision.
+
+    They change no value. But they bring back a key that the source had at ``revision``, because the
+    leases of a restored snapshot expire in the destination.
+    """
+    writes = []
+    for each in difference.writes:
+        if not each.lease:
+            continue
+        if (copy := destination.kvs.get(each.key)) is not None:
+            is_current = copy.value == each.value
+        else:
+            is_current = source.kvs[each.key].mod_revision <= revision
+        if is_current:
+            writes.append(each)
+    return writes
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,13 +6,16 @@ turns the records into real leases.
 
 A record applies only while its key has the same mod_revision. So it never makes a value expire that
 another client has written since.
+
+If the source does not report a TTL in time, the record says that it is unknown. The mirror
+completes the record later. Until then, ``stop_mirror`` leaves the key without a lease.
 """
 
 import json
 from typing import Final, NamedTuple, Self
 
 from ....base.text.nesting import parse_json
-from ...arguments import INT64_MAX, whole_number
+from ...arguments import INT64_MAX, INT64_MIN, whole_number
 from ...operations.compare import mod_revision
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn, delete, put
@@ -21,24 +24,26 @@ from .progress import MIRRORS, OWN_KEYS
 
 LEASED: Final = OWN_KEYS + b"leased/"
 """The start of a record's name. No ``dest_prefix`` starts like this, so no progress key does."""
-
-
-def summary_key(dest_prefix: bytes) -> bytes:
-    """Return the key that keeps a stopped mirror's checkpoint for as long as it has records."""
-    # The user of a mirror may write only its prefix and MIRRORS. Release 1.1 takes every key under
-    # MIRRORS for another mirror, which overlaps this one if the prefix covers the client's keys.
-    root = LEASED if OWN_KEYS.startswith(dest_prefix) else MIRRORS + LEASED
-    return root + dest_prefix.hex().encode()
+UNKNOWN_TTL: Final = 0
 
 
 def records_prefix(dest_prefix: bytes) -> bytes:
     """Return the prefix that replaces ``dest_prefix`` in the name of a key's record."""
-    return summary_key(dest_prefix) + b"/"
+    # The user of a mirror may write only its prefix and MIRRORS. Release 1.1 takes every key under
+    # MIRRORS for another mirror, which overlaps this one if the prefix covers the client's keys.
+    root = LEASED if OWN_KEYS.startswith(dest_prefix) else MIRRORS + LEASED
+    return root + dest_prefix.hex().encode() + b"/"
 
 
-def record_value(lease_id: int, ttl_seconds: int) -> bytes:
-    """Serialize a record. ``lease_id`` is the lease that the key will get in the destination."""
-    return json.dumps({"lease": f"{lease_id:x}", "ttl": ttl_seconds}).encode()
+def record_value(lease_id: int, ttl_seconds: int, source_lease_id: int, revision: int) -> bytes:
+    """Serialize a record. ``lease_id`` is the lease that the key will get in the destination.
+
+    ``revision`` is the key's mod_revision, or 0 if the key is written together with the record.
+    """
+    fields = {"lease": f"{lease_id:x}", "ttl": ttl_seconds, "source": f"{source_lease_id:x}"}
+    if revision:
+        fields["revision"] = revision
+    return json.dumps(fields).encode()
 
 
 class LeasedKey(NamedTuple):
@@ -46,9 +51,11 @@ class LeasedKey(NamedTuple):
 
     ttl_seconds: int
     lease_id: int
+    source_lease_id: int
     key: bytes
-    record_key: bytes
     revision: int
+    record_key: bytes
+    record_revision: int
 
     @classmethod
     def of(cls, record: KeyValue, dest_prefix: bytes) -> Self | None:
@@ -56,17 +63,30 @@ class LeasedKey(NamedTuple):
         key = dest_prefix + record.key.removeprefix(records_prefix(dest_prefix))
         try:
             fields = parse_json(record.value)
-            lease_id = whole_number("lease", int(fields["lease"], 16), 1, INT64_MAX)
-            return cls(to_ttl(fields["ttl"]), lease_id, key, record.key, record.mod_revision)
+            return cls(
+                UNKNOWN_TTL if fields["ttl"] == UNKNOWN_TTL else to_ttl(fields["ttl"]),
+                whole_number("lease", int(fields["lease"], 16), 1, INT64_MAX),
+                whole_number("source", int(fields["source"], 16), INT64_MIN, INT64_MAX),
+                key,
+                whole_number("revision", fields.get("revision", record.mod_revision), 1, INT64_MAX),
+                record.key,
+                record.mod_revision,
+            )
         except ValueError, KeyError, TypeError:
             return None
 
     def expiry_ops(self) -> tuple[Txn, Txn]:
         """Return the operations that attach the key to its lease and delete the record."""
         attach = put(self.key, lease=self.lease_id, ignore_value=True)
-        return (
-            Txn().when(mod_revision(self.key) == self.revision).then(attach),
-            Txn()
-            .when(mod_revision(self.record_key) == self.revision)
-            .then(delete(self.record_key)),
-        )
+        return self._if_unchanged().then(attach), self._delete_record()
+
+    def check_op(self) -> Txn:
+        """Return the operation that succeeds if the key is unchanged, or deletes the record."""
+        return self._if_unchanged().otherwise(self._delete_record())
+
+    def _if_unchanged(self) -> Txn:
+        return Txn().when(mod_revision(self.key) == self.revision)
+
+    def _delete_record(self) -> Txn:
+        is_unchanged = mod_revision(self.record_key) == self.record_revision
+        return Txn().when(is_unchanged).then(delete(self.record_key))

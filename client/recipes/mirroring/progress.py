@@ -2,7 +2,11 @@
 
 Every transaction that changes the copy also writes this key, on the condition that no other writer
 has changed it. A restarted mirror therefore resumes exactly where it stopped. Two mirrors cannot
-write concurrently, because the later one takes over. Deleting the key stops the mirror.
+write concurrently, because the later one takes over.
+
+``stop_mirror`` replaces the checkpoint with a tombstone. The tombstone stops the mirror, and keeps
+it from starting again even after all copied keys have expired. Release 1.1 also stops at a value
+that is not a checkpoint.
 """
 
 import json
@@ -14,12 +18,17 @@ from typing import Any, Final, Self
 from ....base.text.nesting import parse_json
 from ...arguments import INT64_MAX, INT64_MIN, whole_number
 from ...keys import bytes_of, text_of
+from ...operations.compare import Compare
+from ...operations.compare import value as value_of
 
 OWN_KEYS: Final = b"__etcd_pinwheel/"
 """Prefix of the client's internal keys, such as exactly-once markers. They are not copied."""
 MIRRORS: Final = OWN_KEYS + b"mirrors/"
 UNCOUNTED: Final = -1
 """The key count of a copy that started from a revision, and so holds only later changes."""
+TOMBSTONE: Final = b"stopped"
+"""The value of a stopped mirror's progress key. The last checkpoint follows it for as long as
+``stop_mirror`` has leased keys left to handle."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,9 +52,11 @@ class MirrorProgress:
             restored source, whose history differs. Deleting the key later does not affect it.
         term: The source's latest Raft term, or 0 if unknown. A restore resets the term.
         leased: The number of copied keys that have a lease in the source. None if they are not all
-            known, because a mirror of release 1.1 wrote the copy.
-        stranded: The number of leased keys that will not expire, because the user who called
-            ``stop_mirror`` may not write them.
+            known, because the mirror has not recorded them or is ``chained``.
+        stranded: The number of leased keys that will not expire, because their TTL is unknown or
+            the user who called ``stop_mirror`` may not write them.
+        chained: Whether the source is itself the destination of a mirror. Its copies have no
+            leases, so this mirror cannot record them.
     """
 
     cluster_id: int
@@ -62,6 +73,7 @@ class MirrorProgress:
     term: int = 0
     leased: int | None = 0
     stranded: int = 0
+    chained: bool = False
 
     def to_bytes(self) -> bytes:
         """Serialize the checkpoint as the value of the progress key.
@@ -82,6 +94,7 @@ class MirrorProgress:
             "witness": self.witness and (text_of(self.witness[0]), self.witness[1]),
             "term": self.term,
             "leased": self.leased,
+            "chained": self.chained,
         }
         return json.dumps(fields).encode()
 
@@ -109,6 +122,7 @@ class MirrorProgress:
                 None if witness is None else (bytes_of(witness[0]), _int64(witness[1])),
                 _int64(fields.get("term", 0)),
                 None if leased is None else _int64(leased),
+                chained=fields.get("chained") is True,
             )
         except ValueError, KeyError, TypeError, AttributeError, IndexError:
             return None
@@ -168,6 +182,21 @@ class MirrorProgress:
 def progress_key(dest_prefix: bytes) -> bytes:
     """Return the progress key for a destination prefix."""
     return MIRRORS + dest_prefix
+
+
+def has_checkpoint(key: bytes) -> Compare:
+    """Return the condition that a progress key exists and is not a tombstone."""
+    return value_of(key) > b"{"  # a checkpoint is a JSON object, and TOMBSTONE sorts before it
+
+
+def has_tombstone(key: bytes) -> Compare:
+    """Return the condition that a progress key exists and is not a checkpoint."""
+    return value_of(key) < b"{"
+
+
+def last_checkpoint(value: bytes) -> MirrorProgress | None:
+    """Parse the value of a progress key, which may be a tombstone that keeps a checkpoint."""
+    return MirrorProgress.of(value.removeprefix(TOMBSTONE))
 
 
 def overlap(one: bytes, other: bytes) -> bool:

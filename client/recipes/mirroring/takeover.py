@@ -1,10 +1,11 @@
 """Safety checks that keep a starting mirror from overwriting data (sans-I/O)."""
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from ...results import KeyValue
 from .contents import shown
-from .progress import UNCOUNTED, MirrorProgress
+from .progress import MIRRORS, UNCOUNTED, MirrorProgress, overlap
 
 
 class Source(NamedTuple):
@@ -59,6 +60,15 @@ def rejection_reason(
     if source.has_compacted:
         return f"the source has compacted changes made since revision {found.revision}"
     return interference(found, written_at, destination)
+
+
+def stop_reason(dest_prefix: bytes, tombstone_keys: Iterable[bytes]) -> str:
+    """Describe the tombstone that forbids a new mirror. Return an empty string if there is none."""
+    for key in tombstone_keys:
+        prefix = key.removeprefix(MIRRORS)
+        if overlap(prefix, dest_prefix):
+            return f"stop_mirror({shown(prefix)}) was called there, so applications may be using it"
+    return ""
 
 
 def interference(found: MirrorProgress, written_at: int, destination: Destination) -> str:

@@ -36,7 +36,7 @@ from ...recipes.mirroring.copying import (
     max_nested,
     nested,
 )
-from ...recipes.mirroring.leased_keys import LEASED, records_prefix
+from ...recipes.mirroring.leased_keys import LEASED, UNKNOWN_TTL, LeasedKey, records_prefix
 from ...recipes.mirroring.progress import (
     MIRRORS,
     UNCOUNTED,
@@ -45,7 +45,13 @@ from ...recipes.mirroring.progress import (
     overlapping,
     progress_key,
 )
-from ...recipes.mirroring.takeover import Destination, Source, interference, rejection_reason
+from ...recipes.mirroring.takeover import (
+    Destination,
+    Source,
+    interference,
+    rejection_reason,
+    stop_reason,
+)
 from ...results import Header, KeyValue, RangeResult
 from ..kv import KV
 from ..recipe_core import core_of
@@ -82,21 +88,26 @@ class MirrorCopy:
         """The progress that this mirror last wrote."""
         self.written = 0
         """The number of keys written or deleted."""
-        self.recorded: set[bytes] = set()
-        """The source keys that have a lease record. Other keys cost no extra operation."""
+        self.recorded: dict[bytes, Write] = {}
+        """The lease records, by source key. Other keys cost no extra operation."""
+        self.without_ttl: dict[bytes, Write] = {}
+        """The records whose TTL is unknown."""
 
     # Startup
 
-    def take_over(self, source: KV, *, overwrite: bool, start_revision: int = 0) -> None:
+    def take_over(
+        self, source: KV, *, overwrite: bool, start_revision: int = 0, chained: bool = False
+    ) -> None:
         """Resume from the stored progress, or start with a full copy or at ``start_revision``.
 
         Raises:
             MirrorConflict: Mirroring would destroy data, and ``overwrite`` does not allow that.
         """
-        header, mirrors = _read_progress_keys(self._kv)
+        header, mirrors = read_progress_keys(self._kv)
         cluster_id = header.cluster_id
         written = {kv.key: kv for kv in mirrors}
-        other = overlapping(self._route.dest_prefix, written)
+        running = {kv.key for kv in mirrors if MirrorProgress.of(kv.value) is not None}
+        other = overlapping(self._route.dest_prefix, sorted(running))
         if other is not None:
             raise MirrorConflict(
                 f"an existing mirror into {shown(other)} overlaps this one; if it is no longer"
@@ -124,6 +135,8 @@ class MirrorCopy:
         reason = rejection_reason(found, self._revision, self._route.prefix, facts, there)
         if found is None and start_revision:
             reason = ""
+        if found is None and not reason:
+            reason = stop_reason(self._route.dest_prefix, sorted(written.keys() - running))
         if reason and not overwrite:
             also = " and omit start_revision" if start_revision else ""
             raise MirrorConflict(
@@ -140,8 +153,9 @@ class MirrorCopy:
                 begun = replace(begun, **MirrorProgress.restart(facts.revision, now))
             else:
                 self._check_revision_exists(source, start_revision, facts.revision)
-                begun = replace(begun, revision=start_revision - 1, keys=UNCOUNTED)
-        self._claim(found, begun)
+                # The keys of a restored snapshot have leases, which the mirror has yet to record
+                begun = replace(begun, revision=start_revision - 1, keys=UNCOUNTED, leased=None)
+        self._claim(found, begun, chained=chained)
 
     def _check_revision_exists(self, source: KV, revision: int, latest: int) -> None:
         """Raise Compacted or FutureRevision if the source cannot replay from ``revision``."""
@@ -156,7 +170,9 @@ class MirrorCopy:
             return True
         return False
 
-    def _claim(self, found: MirrorProgress | None, begun: MirrorProgress | None) -> None:
+    def _claim(
+        self, found: MirrorProgress | None, begun: MirrorProgress | None, *, chained: bool
+    ) -> None:
         """Take ownership of the progress key, writing ``begun`` if given and ``found`` otherwise.
 
         The previous owner may still be running and win every race. After a conflict, this mirror
@@ -165,7 +181,7 @@ class MirrorCopy:
         for tries_left in reversed(range(MAX_CLAIMS)):
             self.progress = begun or found or self.progress
             try:
-                self.write((), mirror=self._name)
+                self.write((), mirror=self._name, chained=chained or self.progress.chained)
                 return
             except MirrorConflict:
                 if found is None or not tries_left:
@@ -209,7 +225,7 @@ class MirrorCopy:
     def _check_is_no_loop(self, source: KV, destination_id: int) -> None:
         """Reject mirroring a replica back to its origin, which would replicate changes forever."""
         with suppress(PermissionDenied):
-            _, mirrors = _read_progress_keys(source)
+            _, mirrors = read_progress_keys(source)
             for kv in mirrors:
                 there, back = kv.key.removeprefix(MIRRORS), MirrorProgress.of(kv.value)
                 if (
@@ -252,16 +268,23 @@ class MirrorCopy:
         self._load_records()
 
     def _load_records(self) -> None:
-        prefix = records_prefix(self._route.dest_prefix)
-        recorded: set[bytes] = set()
-        for page in self._kv.pages(prefix, prefix=True, keys_only=True):
-            recorded.update(self._route.prefix + kv.key.removeprefix(prefix) for kv in page)
+        route, prefix = self._route, records_prefix(self._route.dest_prefix)
+        recorded: dict[bytes, Write] = {}
+        for page in self._kv.pages(prefix, prefix=True):
+            for kv in page:
+                key = route.prefix + kv.key.removeprefix(prefix)
+                if found := LeasedKey.of(kv, route.dest_prefix):
+                    lease = found.source_lease_id
+                    recorded[key] = Write(key, None, lease, found.ttl_seconds, found.revision)
+                else:  # a damaged record is still replaced or deleted with its key
+                    recorded[key] = Write(key, None)
         self.recorded = recorded
+        self.without_ttl = {key: each for key, each in recorded.items() if _lacks_ttl(each)}
 
     def _adopt(self, kv: KeyValue | None) -> None:
         found = None if kv is None else MirrorProgress.of(kv.value)
         if kv is None or found is None:
-            raise MirrorConflict("replication was stopped: the progress key was deleted")
+            raise MirrorConflict("replication was stopped: the checkpoint was removed")
         if found.mirror != self._name:
             raise MirrorConflict(f"another mirror has taken over: {found.mirror}")
         self._revision, self.progress = kv.mod_revision, found
@@ -297,8 +320,8 @@ class MirrorCopy:
 
     def write(self, writes: Sequence[Write], **progress: Any) -> None:
         """Write keys and progress in one revision, or raise RequestTooLarge."""
-        added = {each.key for each in writes if each.lease} - self.recorded
-        removed = {each.key for each in writes if not each.lease} & self.recorded
+        added = {each.key for each in writes if each.lease and each.key not in self.recorded}
+        removed = {each.key for each in writes if not each.lease and each.key in self.recorded}
         then = replace(self.progress, number=next(self._numbers), **progress)
         if writes and then.leased is not None:
             then = replace(then, leased=len(self.recorded) + len(added) - len(removed))
@@ -331,16 +354,29 @@ class MirrorCopy:
             self._adopt(present[0] if present else None)
             if present[0].value != value:
                 raise _late_write()
-        self.written += len(writes)
-        self.recorded |= added
-        self.recorded -= removed
+        for each in writes:
+            self._remember(each)
+
+    def _remember(self, write: Write) -> None:
+        """Update the counter and the records after a write has been applied."""
+        if not write.copied_at:
+            self.written += 1
+        self.without_ttl.pop(write.key, None)
+        if not write.lease:
+            self.recorded.pop(write.key, None)
+            return
+        record = write._replace(value=None, copied_at=write.copied_at or self._revision)
+        self.recorded[write.key] = record
+        if _lacks_ttl(record):
+            self.without_ttl[write.key] = record
 
     def _ops(self, writes: Sequence[Write]) -> list[Op]:
         """Return the operations on the keys and on their lease records."""
         route = self._route
         scope = b"%x %s" % (self.progress.cluster_id, core_of(self._kv).full_key(self._key))
         with_record = [each for each in writes if each.lease or each.key in self.recorded]
-        return [*map(route.op, writes), *(route.record_op(each, scope) for each in with_record)]
+        with_key = [each for each in writes if not each.copied_at]
+        return [*map(route.op, with_key), *(route.record_op(each, scope) for each in with_record)]
 
     def write_page(self, writes: Sequence[Write], **progress: Any) -> None:
         """Apply writes that need not be atomic, in as many revisions as necessary.
@@ -384,7 +420,7 @@ class MirrorCopy:
             done += size
 
 
-def _read_progress_keys(kv: KV) -> tuple[Header, list[KeyValue]]:
+def read_progress_keys(kv: KV) -> tuple[Header, list[KeyValue]]:
     """Read the progress keys of all mirrors into a cluster, but not the records among them."""
     records = MIRRORS + LEASED
     before = kv.range(MIRRORS, records)
@@ -430,6 +466,10 @@ def read_page(
             if limit <= 1:
                 raise
             limit //= 2
+
+
+def _lacks_ttl(record: Write) -> bool:
+    return record.lease != 0 and record.ttl_seconds == UNKNOWN_TTL
 
 
 def _late_write() -> WaitTimedOut:

@@ -2,7 +2,7 @@
 """Continuous replication of a prefix to another cluster."""
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime
 from types import TracebackType
@@ -33,6 +33,7 @@ from ...recipes.mirroring.copying import (
     Route,
     Write,
     compare,
+    known_ttls,
     next_page_keys,
     only_leases,
     share,
@@ -50,8 +51,9 @@ from ..kv import KV
 from ..recipe_core import RecipeCore, core_of, kv_of
 from ..recipe_core.watches import watch_after
 from ..watch import Watch
+from .mirror_chain import ChainCheck
 from .mirror_copy import MAX_OPS, MirrorCopy, look_at, read_page
-from .mirror_ttls import read_ttls
+from .mirror_ttls import TtlReader
 from .watch_loop import WatchLoop
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
@@ -61,6 +63,8 @@ CHECKPOINT_INTERVAL_SECONDS: Final = 10.0
 """Interval between progress writes while the source is idle."""
 ADVANCE_TIMEOUT_SECONDS: Final = 3 * MEASURE_INTERVAL_SECONDS
 """Time to wait for a newer revision when the revision to read is compacted."""
+TTL_WAIT_SECONDS: Final = 1.0
+"""Time that received changes wait for the TTLs of their leases."""
 
 
 class _Target(NamedTuple):
@@ -98,6 +102,8 @@ class MirrorMaker:
         self._merge = merge
         self._start_revision = start_revision
         self._copy = MirrorCopy(destination, route, max_txn_ops)
+        self._ttls = TtlReader(core)
+        self._chain = ChainCheck(self._source, route.prefix)
         self._meter = LagMeter()
         self._watch_loop = WatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
         self._condition = self._watch_loop.condition
@@ -142,6 +148,8 @@ class MirrorMaker:
     def sync(self, *, timeout: Duration | None = None) -> None:
         """Wait until every write that completed before this call has reached the destination.
 
+        This includes the TTLs of their leases.
+
         Args:
             timeout: Seconds to wait. None waits indefinitely.
 
@@ -160,7 +168,7 @@ class MirrorMaker:
         while True:
             is_idle = monotonic() - since >= idle_seconds
             if self._has_reached(target, is_idle=is_idle):
-                return
+                break
             left = min(read_seconds, deadline - monotonic())
             if is_idle and left > 0 and self._needs_last_put(target):
                 try:
@@ -176,6 +184,10 @@ class MirrorMaker:
             self._wait_for_update(deadline, idle_seconds)
             if self._meter.reached != reached:
                 reached, since = self._meter.reached, monotonic()
+        # Otherwise a planned cutover could strand keys
+        incomplete = set(self._copy.without_ttl.copy().values())
+        while not incomplete.isdisjoint(self._copy.without_ttl.copy().values()):
+            self._wait_for_update(deadline)
 
     @shielded
     def wait(self, timeout: Duration | None = None) -> None:
@@ -218,8 +230,12 @@ class MirrorMaker:
             raise InvalidArgument(f"{name} can only be opened once; create a new one")
         self._open_called = True
         self._core.begin()
+        self._chain.update()
         self._copy.take_over(
-            self._source, overwrite=self._overwrite, start_revision=self._start_revision
+            self._source,
+            overwrite=self._overwrite,
+            start_revision=self._start_revision,
+            chained=self._chain.is_chained,
         )
         self._watch_loop.start(self._watch_loop.run)
         self._watch_loop.start(self._measure)
@@ -306,13 +322,13 @@ class MirrorMaker:
             self._copy.write((), **MirrorProgress.restart(found.revision, now))
 
     def _record_leases(self) -> None:
-        """Record the leases of the keys that a mirror of release 1.1 copied without them.
+        """Record the leases of the keys that came from a snapshot or a mirror of release 1.1.
 
         No value changes. The watch delivers every key that differs, with its lease.
         """
 
-        def write(difference: PageDiff, there: Page) -> None:
-            if writes := only_leases(difference, there):
+        def write(difference: PageDiff, here: Page, there: Page) -> None:
+            if writes := only_leases(difference, here, there, self._position):
                 self._write_page(writes)
             self._unrecorded_key = difference.next_key
 
@@ -334,6 +350,7 @@ class MirrorMaker:
             except Compacted as error:
                 if not self._advance(watch):
                     raise error from None
+            self._write_findings()
             self._watch_loop.backoff.reset()
         with self._condition:
             self._meter.complete(self._position, self._copy.progress.synced_at)
@@ -353,7 +370,7 @@ class MirrorMaker:
     def _compare_page(self, next_key: bytes) -> None:
         copy = self._copy
 
-        def write(difference: PageDiff, _: Page) -> None:
+        def write(difference: PageDiff, *_: Page) -> None:
             then = copy.progress.compared(
                 self._position, difference.keys, difference.next_key, difference.latest
             )
@@ -363,9 +380,12 @@ class MirrorMaker:
         self._reached(self._position)
 
     def _process_page(
-        self, next_key: bytes, revision: int, write: Callable[[PageDiff, Page], None]
+        self,
+        next_key: bytes,
+        revision: int,
+        write: Callable[[PageDiff, Page, Page], None],
     ) -> None:
-        """Compare a page, pass the result and the destination's page to ``write``, and time it."""
+        """Compare a page, pass the result and both clusters' pages to ``write``, and time it."""
         copy, prefix, limit = self._copy, self._route.prefix, self._page_keys
         first = next_key or prefix or b"\0"
         began = monotonic()
@@ -374,7 +394,8 @@ class MirrorMaker:
                 self._source, first, prefix, limit, windows=self._windows, revision=revision
             )
             there = copy.page(next_key, limit)
-            write(compare(self._route.source_page(found), there, copy.recorded), there)
+            here = self._route.source_page(found)
+            write(compare(here, there, copy.recorded), here, there)
         except TimedOut:  # the network may be slow
             self._page_keys = max(1, limit // 4)
             raise
@@ -382,10 +403,24 @@ class MirrorMaker:
         self._page_keys = next_page_keys(limit, found.kvs, was_quick=was_quick)
 
     def _write_page(self, writes: list[Write], **progress: Any) -> None:
-        self._copy.write_page(with_ttls(writes, self._read_ttls(writes)), **progress)
+        lease_ids = {each.lease for each in writes if each.lease}
+        cluster_id = self._copy.progress.cluster_id
+        ttls = self._ttls.read(cluster_id, lease_ids, self._core.resolve_timeout())
+        self._copy.write_page(with_ttls(writes, ttls), **progress)
 
-    def _read_ttls(self, writes: Iterable[Write]) -> dict[int, int]:
-        return read_ttls(self._core, self._copy.progress.cluster_id, writes)
+    def _write_findings(self) -> None:
+        """Store what :meth:`_inspect_source` has found. Only the replication worker may write."""
+        copy = self._copy
+        if ttls := self._ttls.take_late():
+            records = [each for each in copy.without_ttl.values() if each.lease in ttls]
+            if records:
+                copy.write_page(with_ttls(records, ttls))
+                with self._condition:
+                    self._condition.notify_all()
+        if self._chain.is_chained and not copy.progress.chained:
+            copy.write((), chained=True)
+        elif copy.progress.chained and self._chain.has_ended_by(self._position):
+            copy.write((), chained=False)
 
     def _apply_watch(self) -> None:
         """Apply the source's changes, first finishing the key comparison if it is incomplete."""
@@ -399,11 +434,23 @@ class MirrorMaker:
                 if self._copy.progress.leased is None:
                     self._record_leases()
                 self._compare_keys(watch)
-                while (batch := watch.next_batch()) is not None and not self._watch_loop.is_over:
-                    self._apply_next(watch, batch)
-                    self._watch_loop.backoff.reset()
+                self._apply_changes(watch)
             finally:
                 self._watch = None
+
+    def _apply_changes(self, watch: Watch) -> None:
+        """Apply changes until the watch or the mirror is closed."""
+        while True:
+            try:
+                batch = watch.next_batch(MEASURE_INTERVAL_SECONDS)
+            except WaitTimedOut:  # not every source reports the progress of an idle watch
+                pass
+            else:
+                if batch is None or self._watch_loop.is_over:
+                    return
+                self._apply_next(watch, batch)
+                self._watch_loop.backoff.reset()
+            self._write_findings()
 
     def _apply_next(self, watch: Watch, batch: WatchBatch | None) -> None:
         """Apply a batch and those that have arrived after it, or a progress notification."""
@@ -434,10 +481,13 @@ class MirrorMaker:
         merges = self._merge or self._is_comparing  # the replica mixes revisions until then anyway
         groups = [batches] if merges else [[batch] for batch in batches]
         # Reading the TTLs of all revisions at once saves a round trip to the source for each
-        end = self._copy.progress.next_key
-        ttls = self._read_ttls(
-            write for group in groups for write in step(group, self._route, end=end).writes
-        )
+        progress = self._copy.progress
+        steps = (step(group, self._route, end=progress.next_key) for group in groups)
+        lease_ids = {write.lease for each in steps for write in each.writes if write.lease}
+        ttls = self._ttls.read(progress.cluster_id, lease_ids, TTL_WAIT_SECONDS)
+        if len(ttls) < len(lease_ids):
+            # The source may be gone for good, and these changes then exist nowhere else
+            ttls = known_ttls(self._copy.recorded.values(), batches) | ttls
         for group in groups:
             self._write_revisions(group, ttls)
             self._watch_loop.backoff.reset()
@@ -506,11 +556,24 @@ class MirrorMaker:
                     self._meter.ask(Question(now, found.revision))
                 if (watch := self._watch) is not None:
                     watch.request_progress()
+                self._inspect_source(found.revision)
             except ClientClosed:
                 return
             except Exception:  # the replication worker reports the error
                 pass
             sleep(MEASURE_INTERVAL_SECONDS)
+
+    def _inspect_source(self, revision: int) -> None:
+        """Read what replication must not wait for: missing TTLs, and mirrors into the source."""
+        if revision < self._position:  # a source that has lost its data has lost its leases too
+            return
+        try:
+            self._ttls.retry(self._copy.without_ttl.copy().values())
+        except ClientClosed:
+            raise
+        except Exception as error:
+            self._report(error)
+        self._chain.update(revision)
 
     # State
 

@@ -15,7 +15,7 @@ def test_applications_fail_over_to_the_copy_and_back(run_example: Callable[..., 
     assert first == "the second site has blue"
     assert complete.endswith("with 1 key")
     assert others == [
-        "the mirror: replication was stopped: the progress key was deleted",
+        "the mirror: replication was stopped: the checkpoint was removed",
         "the first site has green",
         "the application reads green",
         "behind by 0 revisions",

@@ -5,11 +5,10 @@ import json
 
 import pytest
 
-from etcd_pinwheel import Interceptor, MirrorConflict, put
-from etcd_pinwheel.client.aio.recipes.mirror_ttls import read_ttls
-from etcd_pinwheel.client.recipes.mirroring.copying import Write
+from etcd_pinwheel import Interceptor, MirrorConflict, WaitTimedOut, put
+from etcd_pinwheel.client.aio.recipes.mirror_ttls import AsyncTtlReader
 from etcd_pinwheel.protos import rpcs
-from tests.support.faults.simulated import simulated
+from tests.support.faults.simulated import simulated, until
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
 
 pytestmark = simulated(size=1)
@@ -52,7 +51,9 @@ async def ttls(etcd):
 
 
 async def own_keys(etcd):
-    return [kv.key for kv in await etcd.get_prefix(OWN) if b"/once/" not in kv.key]
+    """Return the client's keys, other than markers and bare tombstones."""
+    found = await etcd.get_prefix(OWN)
+    return [kv.key for kv in found if b"/once/" not in kv.key and kv.value != b"stopped"]
 
 
 async def share_a_lease(etcd, count, ttl=TTL):
@@ -187,13 +188,13 @@ async def test_without_permission_the_mirror_stops_and_reports_what_stays(
             await running.wait(TTL)
     (warning,) = warnings(logged)
     assert stopped.stranded == warning["keys"] == 2
-    assert "stop_mirror() again" in warning["reason"]
+    assert warning["reason"].startswith(f"grant readwrite on the prefix 'site/{dest_prefix}'")
 
     await asyncio.sleep(2 * TTL)
     assert await site.count(f"{dest_prefix}shared/", prefix=True) == 2
-    await site.stop_mirror(dest_prefix)
+    assert (await site.stop_mirror(dest_prefix)).stranded == 0
     await asyncio.sleep(TTL + 1)
-    assert not await site.count("", prefix=True)
+    assert [kv.text for kv in await site.get_prefix("")] == ["stopped"]
 
 
 async def copy_without_leases(etcd):
@@ -256,4 +257,174 @@ async def test_only_leased_keys_cost_more(etcd, connect):
 
 
 async def test_the_lease_id_of_kine_is_the_ttl():
-    assert await read_ttls(None, 0, [Write(b"a", b"", 60), Write(b"b", b"")]) == {60: 60}
+    assert await AsyncTtlReader(None).read(0, {60}, 1) == {60: 60}
+
+
+# TTLs that the source does not report
+
+
+class FailingTtlReads(Hook):
+    def __init__(self):
+        super().__init__(rpcs.LEASE_LEASE_TIME_TO_LIVE, self._fail)
+        self.is_failing = False
+
+    def _fail(self, _):
+        if self.is_failing:
+            raise RuntimeError("no TTL")
+
+
+async def until_copied(etcd, key):
+    await until(lambda: etcd.get(key), 3)
+
+
+@pytest.mark.parametrize("resets", [False, True])
+async def test_received_changes_are_written_after_the_source_is_lost(
+    cluster, etcd, connect, logged, resets
+):
+    is_armed, link = False, cluster.load_balancer()
+
+    def lose_source(_):
+        if is_armed:
+            cluster.isolate(link, resets=resets)
+
+    hook = Hook(rpcs.LEASE_LEASE_TIME_TO_LIVE, lose_source)
+    source = connect(link.endpoint, interceptors=[hook])
+    known, new = await etcd.leases.grant(TTL), await etcd.leases.grant(TTL)
+    await etcd.put("s/first", "v", lease=known)
+    async with mirror(source, etcd) as running:
+        await running.sync()
+        is_armed = True
+        ops = put("s/known", lease=known), put("s/new", lease=new), put("s/plain")
+        await etcd.txn().then(*ops).commit()
+        await until_copied(etcd, "d/plain")
+    stopped = await etcd.stop_mirror("d/")
+    assert (stopped.leased, stopped.stranded) == (3, 1)
+    assert await ttls(etcd) == {"first": TTL, "known": TTL, "new": 0, "plain": 0}
+    (warning,) = warnings(logged)
+    assert warning["keys"] == 1
+    assert "'d/new'" in warning["reason"]
+
+    assert (await etcd.stop_mirror("d/")).stranded == 1
+    await etcd.delete("d/new")
+    assert (await etcd.stop_mirror("d/")).stranded == 0
+    assert not await own_keys(etcd)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_an_unknown_ttl_is_read_again(etcd, connect, restarts):
+    reads = FailingTtlReads()
+    async with mirror(connect(interceptors=[reads]), etcd) as running:
+        await running.sync()
+        reads.is_failing = True
+        await etcd.put("s/a", "v", ttl=TTL)
+        await until_copied(etcd, "d/a")
+        with pytest.raises(WaitTimedOut):
+            await running.sync(timeout=2)
+        if not restarts:
+            reads.is_failing = False
+            await running.sync(timeout=3)
+    if restarts:
+        await copy(etcd, etcd)
+    assert (await etcd.get("d/a")).version == 1, "only the record is written again"
+    assert (await etcd.stop_mirror("d/")).stranded == 0
+    assert await ttls(etcd) == {"a": TTL}
+
+
+async def test_the_ttl_of_an_ended_lease_is_not_used_for_its_id(etcd, connect):
+    reads = FailingTtlReads()
+    source = connect(interceptors=[reads])
+    await etcd.put("s/a", "v", lease=await etcd.leases.grant(TTL, id=7))
+    await copy(source, etcd)
+    await etcd.leases.revoke(7)
+    await etcd.put("s/b", "v", lease=await etcd.leases.grant(100 * TTL, id=7))
+    async with mirror(source, etcd, merge=True):
+        reads.is_failing = True
+        await until_copied(etcd, "d/b")
+    assert (await etcd.stop_mirror("d/")).stranded == 1
+    assert await ttls(etcd) == {"b": 0}
+
+
+# Tombstones
+
+
+@pytest.mark.parametrize(
+    "options", [{}, {"start_revision": 1}, {"dest_prefix": "d/x/"}, {"dest_prefix": "d"}]
+)
+@pytest.mark.parametrize("has_keys", [False, True])
+async def test_a_stopped_mirror_restarts_only_with_overwrite(etcd, has_keys, options):
+    if has_keys:
+        await etcd.put("s/a", "v", ttl=TTL)
+    await copy(etcd, etcd)
+    assert await etcd.stop_mirror("d/")
+    await asyncio.sleep(TTL + 1)
+    assert await etcd.stop_mirror("d/") is None
+    with pytest.raises(MirrorConflict, match=r"stop_mirror\('d/'\) was called.*overwrite=True"):
+        await copy(etcd, etcd, **options)
+    await copy(etcd, etcd, overwrite=True, **options)
+    await copy(etcd, etcd, **options)
+
+
+async def test_a_call_finishes_a_stop_by_an_older_release(etcd):
+    await etcd.put("s/a", "v", ttl=TTL)
+    await copy(etcd, etcd)
+    await etcd.delete(f"{OWN}mirrors/d/")
+    assert await etcd.stop_mirror("d/") is None
+    await asyncio.sleep(TTL + 1)
+    assert not await leases(etcd)
+    with pytest.raises(MirrorConflict, match="stop_mirror"):
+        await copy(etcd, etcd)
+
+
+# Snapshots and chains
+
+
+@pytest.mark.parametrize("delay", [0, 2 * TTL])
+async def test_the_leased_keys_of_a_snapshot_stay_until_stop_mirror(etcd, delay):
+    await etcd.put("s/held", "v", ttl=10 * TTL)
+    await etcd.put("s/not-restored", "v")
+    await etcd.put("d/held", "v", ttl=TTL)
+    revision = (await etcd.put("d/other", "v")).revision
+    await asyncio.sleep(delay)
+    await copy(etcd, etcd, start_revision=revision + 1)
+    await asyncio.sleep(2 * TTL)
+    assert await leases(etcd) == {"held": 0, "other": 0}
+    assert (await etcd.stop_mirror("d/")).leased == 1
+    assert await ttls(etcd) == {"held": 10 * TTL, "other": 0}
+
+
+@pytest.mark.parametrize("starts_later", [False, True])
+async def test_the_end_of_a_chain_reports_that_its_leases_are_unknown(etcd, logged, starts_later):
+    await etcd.put("a/lock", "v", ttl=TTL)
+    if not starts_later:
+        await copy(etcd, etcd, prefix="a/", dest_prefix="s/")
+    async with mirror(etcd, etcd) as running:
+        if starts_later:
+            await copy(etcd, etcd, prefix="a/", dest_prefix="s/")
+            await asyncio.sleep(3)
+        await running.sync()
+    stopped = await etcd.stop_mirror("d/")
+    assert (stopped.leased, stopped.chained) == (None, True)
+    (warning,) = warnings(logged)
+    assert "the source is itself a mirror" in warning["reason"]
+
+
+async def test_a_chain_ends_when_its_first_mirror_is_stopped(etcd, logged):
+    await etcd.put("a/lock", "v", ttl=TTL)
+    await copy(etcd, etcd, prefix="a/", dest_prefix="s/")
+    async with mirror(etcd, etcd) as running:
+        await running.sync()
+        await etcd.stop_mirror("s/")
+        await asyncio.sleep(3)
+    assert (await etcd.stop_mirror("d/")).leased == 1
+    assert await ttls(etcd) == {"lock": TTL}
+    assert not warnings(logged)
+
+
+async def test_a_running_mirror_overwrites_another_clients_write(etcd):
+    """The manual says so, and recommends permissions to prevent such writes."""
+    async with mirror(etcd, etcd) as running:
+        await running.sync()
+        await etcd.put("d/a", "foreign")
+        await etcd.put("s/a", "v")
+        await running.sync()
+    assert (await etcd.get("d/a")).text == "v"
