@@ -66,6 +66,8 @@ class Contention:
         self._arrival_revision = 0
         self.has_arrived = False
         """Whether this client has written the queue's arrival key."""
+        self.has_overdue = False
+        """Whether due jobs were waiting for their turn, which would void a bid that checks."""
         self._wins = 0
         self._latency_seconds = MAX_LATENCY_SECONDS
         """The time until other workers see a claim."""

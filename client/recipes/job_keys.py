@@ -23,6 +23,10 @@ Jobs are taken in ID order. An ID consists of the priority and the store revisio
 put. A job enqueued after another put has completed therefore has a higher revision, regardless of
 the client or its clock.
 
+A retry keeps its ID, so it would overtake every newer job, and a few slow failures could occupy a
+worker forever. A delayed job therefore has a place: the ID that it would have got from a put at the
+time of its delay. Even if it is due, it stays under ``later/`` while a free job has a lower ID.
+
 Times are in seconds since the epoch. Leases are poor timers, because etcd resets the TTL of every
 lease at each leader election. Only a job that is too large to move waits for a lease to expire.
 """
@@ -61,6 +65,10 @@ def new_job_id(priority: int, revision: int) -> bytes:
     """Return the ID for a job enqueued after this revision. Raises InvalidArgument."""
     number = whole_number("priority", priority, 0, MAX_PRIORITY)
     return b"%04x-%016x-%08x" % (number, revision, environment.current().random.getrandbits(32))
+
+
+def has_top_priority(job_id: bytes) -> bool:
+    return job_id.startswith(b"0000-")
 
 
 @dataclass(frozen=True, slots=True)
@@ -207,6 +215,11 @@ class JobKeys:
 
     def id_of_delayed(self, job: KeyValue) -> bytes:
         return job.key.removeprefix(self.later).partition(b"-")[2]
+
+    def place_of_delayed(self, job: KeyValue) -> bytes:
+        """Return a delayed job's place in the queue, which can be compared with IDs."""
+        priority = self.id_of_delayed(job).partition(b"-")[0]
+        return b"%s-%016x" % (priority, job.create_revision)
 
     def pointer_of(self, dedup_key: bytes) -> bytes:
         return self.prefix + b"dedup/" + dedup_key

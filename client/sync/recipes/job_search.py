@@ -4,6 +4,7 @@
 import math
 from collections.abc import Callable
 from contextlib import suppress
+from itertools import groupby
 from typing import Final
 
 from ....base import environment
@@ -13,9 +14,9 @@ from ...keys import text_of
 from ...operations.txn import Txn, commit_until_known, delete, get, put
 from ...recipes.job_bid import Outcome, needs_fewer_jobs
 from ...recipes.job_contention import Contentions, Turn
-from ...recipes.job_keys import FreeJob, JobKeys
+from ...recipes.job_keys import FreeJob, JobKeys, has_top_priority
 from ...recipes.job_outlook import Outlook
-from ...results import RangeResult, TxnResult
+from ...results import KeyValue, RangeResult, TxnResult
 from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import sleep
@@ -86,22 +87,25 @@ class JobSearch:
         losses = 0
         while True:
             outlook = self._read()
-            if now is None or outlook.next_due > now:
-                if not outlook.has_free:
-                    return outlook
-                outcome = self._bid(outlook, now)
-                if outcome.taken:
-                    return None
-                if not outcome.is_void:
-                    if not (outlook.has_free or outlook.has_more):
-                        return outlook
-                    if len(outcome.lost) >= self._contention.max_width:
-                        losses += 1
-                        sleep(self._contention.backoff_seconds(losses))
+            if now is not None and (outlook.next_due <= now or self._contention.has_overdue):
+                has_moved = self._admit_due(now, outlook)
+                now = None  # a stream of due jobs must not starve the worker
+                if has_moved:
                     continue
-            if now is not None:
-                self._admit_due(now)
-            now = None  # a stream of due jobs must not starve the worker
+            if not outlook.has_free:
+                return outlook
+            outcome = self._bid(outlook, now)
+            if outcome.taken:
+                return None
+            if outcome.is_void:
+                if now is not None:
+                    self._admit_due(now, outlook)
+                now = None
+            elif not (outlook.has_free or outlook.has_more):
+                return outlook
+            elif len(outcome.lost) >= self._contention.max_width:
+                losses += 1
+                sleep(self._contention.backoff_seconds(losses))
 
     def _read(self) -> Outlook:
         # Not a transaction: etcd before 3.5.5 crashes when a read-only transaction is canceled.
@@ -136,10 +140,36 @@ class JobSearch:
         outlook.discard(jobs[: passed + 1] if outcome.won else outcome.lost)
         return outcome
 
-    def _admit_due(self, now: float) -> None:
-        """Move all due jobs to the ready jobs, so that priorities apply across both."""
-        limit, losses = DUE_JOBS, 0
+    def _admit_due(self, now: float, outlook: Outlook) -> bool:
+        """Move the due jobs that come before the first free job, and return whether any did.
+
+        The others stay under ``later/``, because their old IDs would put them first.
+        """
         start, end = self._keys.due_by(now)
+        if not outlook.has_free:
+            self._contention.has_overdue = False
+            self._move(start, end)
+            return True
+
+        (first_free,) = outlook.free(1)
+
+        def must_wait(job: KeyValue) -> bool:
+            return self._keys.place_of_delayed(job) > first_free.id
+
+        due = self._kv.range(start, end, keys_only=True, limit=DUE_JOBS)
+        # Once a job of the top priority has to wait, no unread job can have a better priority
+        waiting = [self._keys.id_of_delayed(job) for job in due if must_wait(job)]
+        if due.more and not any(map(has_top_priority, waiting)):
+            due = self._kv.range(start, end, keys_only=True)
+        self._contention.has_overdue = any(map(must_wait, due))
+        runs = [list(jobs) for waits, jobs in groupby(due, must_wait) if not waits]
+        for run in runs:
+            self._move(run[0].key, run[-1].key + b"\0")
+        return bool(runs)
+
+    def _move(self, start: bytes, end: bytes) -> None:
+        """Move all jobs in a range of ``later/`` to ``jobs/``."""
+        limit, losses = DUE_JOBS, 0
         while due := self._kv.range(start, end, limit=limit):
             try:
                 is_moved = self._commit(self._keys.admit(due))
