@@ -126,20 +126,24 @@ def error_text(error: BaseException | str) -> str:
     return error[:MAX_ERROR_CHARS]
 
 
-def _reasons(error: BaseException, seen: set[int]) -> Iterator[str]:
-    """Describe an exception and its explicit causes. A group stands for its members."""
-    prefix = ""
+def _reasons(error: BaseException, seen: set[int], *, is_cause: bool = False) -> Iterator[str]:
+    """Describe an exception and its explicit causes. A group stands for its members.
+
+    A cause is named only by its class. Applications wrap an error to keep its message private.
+    """
     while id(error) not in seen:  # causes can form a cycle
         seen.add(id(error))
         if isinstance(error, BaseExceptionGroup):
             for member in error.exceptions:
-                yield from (prefix + reason for reason in _reasons(member, seen))
+                yield from _reasons(member, seen, is_cause=is_cause)
             return
-        # Unlike str(), this handles an exception whose __str__ raises
-        yield prefix + "".join(traceback.format_exception_only(error)).strip()
+        if is_cause:
+            yield f"caused by {type(error).__name__}"
+        else:  # unlike str(), this handles an exception whose __str__ raises
+            yield "".join(traceback.format_exception_only(error)).strip()
         if not isinstance(error.__cause__, Exception):  # such as the cancellation behind a timeout
             return
-        error, prefix = error.__cause__, "caused by "
+        error, is_cause = error.__cause__, True
 
 
 def default_retry_delay(attempts: int) -> float:

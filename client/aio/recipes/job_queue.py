@@ -61,10 +61,14 @@ class AsyncJobQueue:
     def failed(self) -> AsyncJobQueue:
         """The dead-letter queue, an ordinary queue with no limit on attempts.
 
+        It has this queue's ``retry_delay``. Exiting a job's block normally deletes the job, so call
+        :meth:`AsyncJob.nack` to keep a job that you only inspect.
+
         Its jobs keep their ``id`` and ``value``, and also have ``last_error`` and ``failed_after``.
         :meth:`AsyncJob.requeue` moves a job back.
         """
-        return AsyncJobQueue(self._core, self._keys.failed.prefix.removesuffix(b".queue/"))
+        name = self._keys.failed.prefix.removesuffix(b".queue/")
+        return AsyncJobQueue(self._core, name, retry_delay=self._rules.retry_delay)
 
     async def put(
         self,

@@ -62,10 +62,14 @@ class JobQueue:
     def failed(self) -> JobQueue:
         """The dead-letter queue, an ordinary queue with no limit on attempts.
 
+        It has this queue's ``retry_delay``. Exiting a job's block normally deletes the job, so call
+        :meth:`Job.nack` to keep a job that you only inspect.
+
         Its jobs keep their ``id`` and ``value``, and also have ``last_error`` and ``failed_after``.
         :meth:`Job.requeue` moves a job back.
         """
-        return JobQueue(self._core, self._keys.failed.prefix.removesuffix(b".queue/"))
+        name = self._keys.failed.prefix.removesuffix(b".queue/")
+        return JobQueue(self._core, name, retry_delay=self._rules.retry_delay)
 
     def put(
         self,

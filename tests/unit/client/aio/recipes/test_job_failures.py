@@ -1,0 +1,96 @@
+"""What a failed job does to the other jobs, and what it leaves behind. In virtual time."""
+
+import pytest
+
+from etcd_pinwheel import AsyncJobQueue
+from etcd_pinwheel.client.aio.recipes.job_search import DUE_JOBS, FIRST_JOBS
+from etcd_pinwheel.protos.etcdserverpb import RangeRequest
+from tests.support.client.queue_harness import QueueHarness
+
+
+@pytest.fixture
+def harness() -> QueueHarness:
+    return QueueHarness()
+
+
+def put(harness: QueueHarness, value: str, count: int = 1, priority: int = 0) -> None:
+    for _ in range(count):
+        harness.do(harness.queue().put(value, priority=priority))
+
+
+def run(harness: QueueHarness, queue: AsyncJobQueue) -> str:
+    """Run a job for a minute, and return its value. It fails unless its value is "good"."""
+    job = harness.take(queue)
+    harness.wait(60)
+    harness.leave(job, None if job.text == "good" else TimeoutError())
+    return job.text
+
+
+@pytest.mark.parametrize("priority", [0, 1])
+@pytest.mark.parametrize("failing", [3, DUE_JOBS + 5])
+def test_slow_failures_do_not_starve_a_new_job(
+    harness: QueueHarness, failing: int, priority: int
+) -> None:
+    queue = harness.queue(retry_delay=1)
+    put(harness, "bad", failing, priority)
+    for _ in range(2):  # the second job arrives when there are only retries
+        put(harness, "good", priority=priority)
+        assert [run(harness, queue) for _ in range(failing + 1)] == ["bad"] * failing + ["good"]
+
+
+def test_new_jobs_and_other_retries_do_not_starve_a_retry(harness: QueueHarness) -> None:
+    queue, seen = harness.queue(retry_delay=1), []
+    for value in "abcd":
+        put(harness, value)
+    for _ in range(30):
+        put(harness, "good")
+        seen.append(run(harness, queue))
+    assert "".join(each for each in seen if each != "good").startswith("abcd" * 3)
+
+
+def test_an_urgent_retry_overtakes_the_retries_that_wait(harness: QueueHarness) -> None:
+    queue = harness.queue(retry_delay=1)
+    put(harness, "bad", DUE_JOBS + 1, priority=1)
+    put(harness, "good", FIRST_JOBS + 1, priority=1)
+    for _ in range(DUE_JOBS + 1):
+        run(harness, queue)
+    put(harness, "urgent")
+    assert run(harness, queue) == "urgent"
+    harness.wait(2)
+    assert run(harness, queue) == "urgent"
+
+
+def test_retries_that_wait_cost_one_bounded_read(harness: QueueHarness) -> None:
+    queue = harness.queue(retry_delay=1)
+    put(harness, "bad", DUE_JOBS + 5)
+    put(harness, "good", FIRST_JOBS + 5)
+    for _ in range(DUE_JOBS + 5):
+        run(harness, queue)
+    lease = harness.lease()
+    harness.sent.clear()
+    assert harness.take(queue, lease=lease).text == "good"
+    _, _, due, _ = harness.sent
+    assert isinstance(due, RangeRequest)
+    assert (due.limit, due.keys_only) == (DUE_JOBS, True)
+
+
+@pytest.mark.parametrize("retry_delay", [0, 30])
+def test_dead_letters_have_the_retry_delay_of_their_queue(
+    harness: QueueHarness, retry_delay: int
+) -> None:
+    queue = harness.queue(1, retry_delay)
+    put(harness, "bad")
+    harness.leave(harness.take(queue), OSError())
+    harness.do(harness.take(queue.failed).nack())
+    assert (harness.take(queue.failed).attempts, round(harness.loop.now)) == (2, retry_delay)
+
+
+@pytest.mark.parametrize("is_grouped", [False, True])
+def test_the_message_of_a_cause_is_not_stored(harness: QueueHarness, is_grouped: bool) -> None:
+    queue = harness.queue(1)
+    put(harness, "bad")
+    error, cause = RuntimeError("no database"), ConnectionError("postgres://app:hunter2@db")
+    error.__cause__ = ExceptionGroup("hunter2", [cause]) if is_grouped else cause
+    harness.leave(harness.take(queue), error)
+    stored = harness.take(queue.failed).last_error
+    assert stored == "RuntimeError: no database; caused by ConnectionError"
