@@ -34,6 +34,9 @@ THROTTLE_SECONDS: Final = 10.0
 MAX_CHANGES: Final = 50
 """The maximum number of changes logged per endpoint, or for the pin, within THROTTLE_SECONDS. A
 member that accepts connections and then drops them causes hundreds."""
+MAX_INVALID_KEYS: Final = 100
+"""The maximum number of invalid keys logged per prefix within THROTTLE_SECONDS. With the wrong
+type, every key of a watch cache is invalid."""
 
 ALARM_ERRORS: Final = (NoSpace, Corrupt)
 """The errors with which etcd rejects requests while an alarm is active."""
@@ -48,6 +51,7 @@ class Throttle:
         self._interval_seconds = interval_seconds
         self._lock = threading.Lock()
         self._last: dict[tuple[str, ...], tuple[float, int]] = {}
+        self._counts: dict[tuple[str, ...], tuple[float, int]] = {}
 
     def admit(self, key: tuple[str, ...], now: float) -> int | None:
         """Return the number of duplicates suppressed so far, or None to suppress this event."""
@@ -60,6 +64,17 @@ class Throttle:
                 self._last.clear()
             self._last[key] = (now, 0)
             return suppressed
+
+    def count(self, key: tuple[str, ...], now: float) -> int:
+        """Record an occurrence, and return its number in the current interval, from 1."""
+        with self._lock:
+            start, count = self._counts.get(key, (-float("inf"), 0))
+            if now - start >= self._interval_seconds:
+                start, count = now, 0
+            if len(self._counts) > 1000:
+                self._counts.clear()
+            self._counts[key] = (start, count + 1)
+            return count + 1
 
     def is_new(self, key: tuple[str, ...], now: float, quiet_seconds: float) -> bool:
         """Record an occurrence, and return whether it is the first after a quiet period."""
@@ -408,12 +423,19 @@ def invalid_value(prefix: str, key: str, revision: int, error: str) -> None:
 
     ``error`` is only the name of the exception's class, because its message may quote the value.
     """
-    if (kept_back := _admit(("invalid_value", prefix))) is not None:
+    if (kept_back := _admit(("invalid_value", prefix, key))) is None:
+        return
+    number = _own_throttle().count(("invalid_value", prefix), monotonic())
+    if number <= MAX_INVALID_KEYS:
         fields: dict[str, Any] = {"key": key, "revision": revision, "error": error}
         if kept_back:
             fields["kept_back"] = kept_back
         environment.current().record("invalid_value", fields)
         reentrancy.defer_log(lambda: _log("warning", "invalid_value", **fields))
+    elif number == MAX_INVALID_KEYS + 1:
+        fields = {"prefix": prefix, "seconds": THROTTLE_SECONDS}
+        environment.current().record("invalid_values_kept_back", fields)
+        reentrancy.defer_log(lambda: _log("warning", "invalid_values_kept_back", **fields))
 
 
 def mirror_keys_stranded(prefix: str, keys: int | None, reason: str) -> None:

@@ -130,3 +130,19 @@ def test_only_application_mistakes_reach_stderr_without_handlers(name, capsys, m
         patch.setattr("logging.root.handlers", [])
         emit(name)
     assert bool(capsys.readouterr().err) == (name in ALWAYS_SHOWN)
+
+
+def test_each_invalid_key_is_logged_up_to_a_limit(logged, monkeypatch):
+    monkeypatch.setattr(events, "_throttle", events.Throttle())
+    monkeypatch.setattr(events, "monotonic", lambda: 0.0)
+    keys = [f"m/{number}" for number in range(2000)]
+    for key in keys:
+        for revision in (1, 2):
+            events.invalid_value("m/", key, revision, "ValueError")
+    *warnings, last = logged
+    assert [each["key"] for each in warnings] == keys[: events.MAX_INVALID_KEYS]
+    assert (last["event"], last["prefix"]) == ("invalid_values_kept_back", "m/")
+
+    monkeypatch.setattr(events, "monotonic", lambda: events.THROTTLE_SECONDS)
+    events.invalid_value("m/", "m/new", 3, "ValueError")
+    assert logged[-1]["key"] == "m/new"
