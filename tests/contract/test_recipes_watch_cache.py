@@ -1,6 +1,9 @@
 """The watch cache that ``mirror()`` returns."""
 
+from typing import Literal
+
 import pytest
+from pydantic import BaseModel, ByteSize, Field, ImportString
 
 from etcd_pinwheel import WaitTimedOut
 from tests.support.contract import BRIEF, DEADLINE
@@ -51,6 +54,27 @@ def test_an_invalid_value_is_logged_and_fails_the_guard(etcd, logged):
     assert [each["key"] for each in warnings] == ["m/never", "m/a", "m/a"]
     assert (warnings[-1]["revision"], warnings[-1]["error"]) == (revision, "ValueError")
     assert "secret" not in str(logged)
+
+
+class Service(BaseModel, extra="forbid"):
+    size: ByteSize = Field(alias="maxSize")
+    plugin: ImportString
+    ports: list[dict[int, Literal["tcp"]]]
+
+
+def test_a_validation_error_quotes_no_stored_name_or_value(etcd):
+    stored = '{"maxSize": "1secret", "plugin": "secret", "ports": [{"secret": "tcp", "777": 1}]'
+    etcd.put("m/a", stored + ', "secret": 1}')
+    with etcd.mirror("m/", Service) as cache:
+        error = cache.invalid["m/a"]
+    assert "secret" not in f"{error} {error!r} {error.json()} {error.__context__}"
+    assert {each["type"]: each["loc"] for each in error.errors()} == {
+        "extra_forbidden": ("*",),
+        "byte_size_unit": ("maxSize",),
+        "import_error": ("plugin",),
+        "int_parsing": ("ports", 0, "*", "*"),
+        "literal_error": ("ports", 0, "*"),
+    }
 
 
 def test_wait_for(etcd):

@@ -1,17 +1,17 @@
 """Decoders that convert stored bytes to application types.
 
 Their errors do not quote the value, which may be another application's secret. Only the errors of
-an application's own functions and validators are passed on unchanged.
+an application's own code are passed on unchanged, unless pydantic wraps them.
 """
 
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import is_dataclass
 from functools import partial
-from typing import Any, Final, cast, get_origin
+from typing import Any, cast, get_origin
 
 lazy from pydantic import PydanticUserError, TypeAdapter, ValidationError
-lazy from pydantic_core import InitErrorDetails, PydanticCustomError
+lazy from pydantic_core import InitErrorDetails, PydanticCustomError, PydanticKnownError
 
 from ....base.extras import install
 from ...arguments import plain_function
@@ -21,11 +21,6 @@ from ...stored_json import load_json
 type As[V] = type[V] | Callable[[bytes], V]
 """A decoding target: a type such as ``bytes``, ``str`` or ``int``; a dataclass, pydantic model or
 generic such as ``list[int]``, stored as JSON; or a function of bytes, such as ``json.loads``."""
-
-_QUOTING_ERROR_TYPES: Final = frozenset(
-    {"union_tag_invalid", "bytes_invalid_encoding", "zoneinfo_str"}
-)
-"""The types of pydantic's own errors whose message contains the input."""
 
 
 def decoder[V](wanted: As[V]) -> Callable[[bytes], V]:
@@ -37,7 +32,7 @@ def decoder[V](wanted: As[V]) -> Callable[[bytes], V]:
     if wanted in (dict, list):
         return partial(_of_type, cast("type[V]", wanted))
     if needs_validation(wanted):
-        return partial(_validate, adapter(wanted).validate_json)
+        return partial(_validate, adapter(wanted))
     if not callable(wanted) or wanted is bool:  # bool(b"false") is True.
         raise InvalidArgument(
             f"cannot decode values as {wanted!r}; pass a type other than bool, "
@@ -55,18 +50,38 @@ def _convert[V](convert: Callable[[bytes], V], expected: str, data: bytes) -> V:
     raise ValueError(f"value must be {expected}")
 
 
-def _validate[V](validate: Callable[[bytes], V], data: bytes) -> V:
+def _validate(type_adapter: Any, data: bytes) -> Any:
     try:
-        return validate(data)
+        return type_adapter.validate_json(data)
     except ValidationError as error:
         title, problems = error.title, error.errors()
+    declared = _strings_in(type_adapter.core_schema)
     details = []
     for problem in problems:
-        kind = problem["type"]
-        message = "Input is not valid" if kind in _QUOTING_ERROR_TYPES else problem["msg"]
-        without_input = PydanticCustomError(kind, message)
-        details.append(InitErrorDetails(type=without_input, loc=problem["loc"], input=None))
+        # A part that is neither an index nor in the schema may be a key of the stored JSON
+        location = tuple(
+            part if isinstance(part, int) or part in declared else "*" for part in problem["loc"]
+        )
+        without_input = PydanticCustomError(problem["type"], _fixed_message(problem["type"]))
+        details.append(InitErrorDetails(type=without_input, loc=location, input=None))
     raise ValidationError.from_exception_data(title, details, hide_input=True)
+
+
+def _strings_in(schema: object) -> set[str]:
+    """Return the strings in a pydantic schema, which include its field names, aliases and tags."""
+    if isinstance(schema, dict):
+        schema = [*schema, *schema.values()]
+    if isinstance(schema, list | tuple):
+        return {text for member in schema for text in _strings_in(member)}
+    return {schema} if isinstance(schema, str) else set()
+
+
+def _fixed_message(error_type: Any) -> str:
+    """Return pydantic's message for a type of error, unless the message has parameters."""
+    try:
+        return PydanticKnownError(error_type).message()
+    except KeyError, TypeError:
+        return "Input is not valid"
 
 
 def _of_type[V](wanted: type[V], data: bytes) -> V:
