@@ -94,7 +94,7 @@ class AsyncLiveView[V](Mapping[TextKey, V]):
         """Return all keys and values.
 
         Returns:
-            The items of a :meth:`snapshot`, all from the same revision.
+            The items of a :meth:`snapshot`.
         """
         return self.snapshot().items()
 
@@ -102,7 +102,7 @@ class AsyncLiveView[V](Mapping[TextKey, V]):
         """Return all values.
 
         Returns:
-            The values of a :meth:`snapshot`, all from the same revision.
+            The values of a :meth:`snapshot`.
         """
         return self.snapshot().values()
 
@@ -110,8 +110,11 @@ class AsyncLiveView[V](Mapping[TextKey, V]):
     def snapshot(self) -> Mapping[TextKey, V]:
         """Take a consistent snapshot of the cache.
 
+        A key whose stored value cannot be decoded has its last valid value, or is missing. Do not
+        guard a write with a snapshot and :attr:`revision`. Use :meth:`AsyncMirror.entry`.
+
         Returns:
-            An immutable mapping of all keys at one revision.
+            An immutable copy of the cache, taken between two revisions' changes.
 
         Raises:
             InvalidArgument: The cache has not been opened.
@@ -136,7 +139,11 @@ class AsyncLiveView[V](Mapping[TextKey, V]):
 
     @property
     def revision(self) -> int:
-        """The store revision that the cache reflects, or 0 before the first read from etcd."""
+        """The last store revision that the cache has processed, or 0 before the first read.
+
+        A cached value is outdated at this revision if a later value could not be decoded. To guard
+        a write, use :meth:`AsyncMirror.entry` instead.
+        """
         return self._contents.revision
 
     @property

@@ -45,6 +45,8 @@ class AsyncMirror[V](AsyncLiveView[V]):
     def kv(self, key: str | bytes) -> KeyValue | None:
         """Look up a key's metadata in the cache.
 
+        To guard a write, use :meth:`entry`, because a change can arrive between two lookups.
+
         Args:
             key: The key, including the prefix.
 

@@ -46,6 +46,8 @@ class Mirror[V](LiveView[V]):
     def kv(self, key: str | bytes) -> KeyValue | None:
         """Look up a key's metadata in the cache.
 
+        To guard a write, use :meth:`entry`, because a change can arrive between two lookups.
+
         Args:
             key: The key, including the prefix.
 
