@@ -321,6 +321,15 @@ PLANS = {
             ),
         ),
     ),
+    "prompt_holder_releases_again_after_close": (
+        "safety.close",
+        Plan(
+            4,
+            size=1,
+            apps=(App("c1", 0.1, closes_early=True, closes_leaders=True, closes_holders=True),),
+            faults=(PlannedFault("pause", 4.0, 10.0),),
+        ),
+    ),
 }
 
 
