@@ -71,11 +71,9 @@ def test_a_worker_that_loses_a_whole_bid_takes_the_next_job(contended):
 
 def test_a_later_job_of_a_bid_comes_with_its_attempts(contended):
     queue = contended.queue(retry_delay=0)
-    first, second = contended.take(queue), contended.take(queue)
-    contended.do(second.nack(delay=1))
+    first, second = contended.take(queue), contended.take(contended.queue())
+    contended.do(second.nack(delay=0))  # this writes a note
     contended.do(first.nack())
-    contended.wait(1)
-    contended.do(contended.take(queue).nack())  # this admits the second job
     before_next_txn(contended, lambda: claim_as_rival(contended, 1))
     job = contended.take(queue)
     assert (job.text, job.attempts) == ("1", 2)
@@ -95,9 +93,12 @@ def test_a_copy_of_a_bid_claims_nothing_after_its_job_is_done(contended):
     assert "claims" not in contended.folders
 
 
-def test_a_due_job_comes_before_the_jobs_of_a_wide_bid(contended):
-    job_id = b"0000-%016x-0" % 0
-    contended.store.put(KEYS.key_of(job_id, contended.loop.kernel.wall_time() - 1), b"first")
+@pytest.fixture
+def due_job(harness):
+    harness.put("first", delay=-1)
+
+
+def test_a_due_job_comes_before_the_jobs_of_a_wide_bid(due_job, contended):
     assert contended.take(contended.queue()).text == "first"
     assert "withdrawn" not in contended.folders
 
