@@ -360,17 +360,17 @@ class AsyncClient(AsyncNamespace):
     ) -> MirrorProgress | None:
         """Permanently stop the mirror into this cluster, wherever it runs.
 
-        Call it before this cluster takes over. The mirror can then never write here again. Keys
-        that had a lease in the source, such as locks, start to expire with their full TTL. If the
-        call fails, call it again.
+        Call it before this cluster takes over. From then on, a mirror into the prefix starts only
+        with ``overwrite=True``. Keys that had a lease in the source, such as locks, start to expire
+        with their full TTL. If the call fails, call it again.
 
         Args:
             dest_prefix: The mirror's ``dest_prefix``.
             timeout: Seconds for each request. None uses the client's ``timeout``.
 
         Returns:
-            How far the mirror got, or None if there is no such mirror. Its ``stranded`` counts the
-            leased keys that will not expire, because the user may not write them.
+            How far the mirror got, or None if there is no such mirror or an earlier call has
+            finished. Some leased keys stay if ``stranded`` is not 0 or ``leased`` is None.
 
         Raises:
             MirrorConflict: A new mirror into the prefix started during the call.
