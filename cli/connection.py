@@ -65,6 +65,9 @@ def settings_of(flags: Mapping[str, Any]) -> dict[str, Any]:
         settings["endpoints"] = written
     elif written or (written == "" and "discovery_srv" not in settings):  # rejected if empty
         settings["endpoints"] = [Endpoint(url) for url in dict.fromkeys(split_endpoints(written))]
+    else:  # Config rejects these if they are empty, because they select the cluster
+        discovery = ("discovery_srv", "discovery_srv_name")
+        settings |= {name: "" for name in discovery if flags.get(name) == ""}
     return settings
 
 

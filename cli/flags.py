@@ -90,6 +90,13 @@ _duration = partial(click.Option, type=DURATION)
 _size = partial(click.Option, type=SIZE, metavar="BYTES")
 
 
+def reject_empty(ctx: click.Context, param: click.Parameter, path: str | None) -> str | None:
+    """Reject an empty TLS flag, as etcdctl does. Ignoring it could select plaintext."""
+    if path == "":
+        raise BadArguments(f"{param.opts[0]} is empty; pass a file, or omit the flag")
+    return path
+
+
 def _join_repeated(ctx: click.Context, param: click.Parameter, lists: Sequence[str]) -> str | None:
     """Join the values of a repeated flag into one comma-separated list."""
     return ",".join(lists) if lists else None
@@ -132,9 +139,11 @@ def _endpoint_options() -> list[click.Option]:
 
 def _security_options() -> list[click.Option]:
     return [
-        _file(["--cacert"], help="CA certificates to trust (PEM)."),
-        _file(["--cert"], help="Client certificate (PEM)."),
-        _file(["--key"], help="Private key of the client certificate (PEM)."),
+        _file(["--cacert"], callback=reject_empty, help="CA certificates to trust (PEM)."),
+        _file(["--cert"], callback=reject_empty, help="Client certificate (PEM)."),
+        _file(
+            ["--key"], callback=reject_empty, help="Private key of the client certificate (PEM)."
+        ),
         _flag(
             ["--insecure-skip-tls-verify"],
             help="Do not verify server certificates. Use only for testing.",

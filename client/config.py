@@ -22,7 +22,14 @@ from typing import (
 )
 
 from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_async, is_text, is_token
-from .config_sources.precedence import PASSWORD_SETTINGS, citing, collect, expand_url, merge
+from .config_sources.precedence import (
+    PASSWORD_SETTINGS,
+    citing,
+    collect,
+    expand_url,
+    merge,
+    reject_blank_tls,
+)
 from .config_sources.schema import (
     DEFAULT_POLICY,
     DURATIONS,
@@ -481,7 +488,16 @@ def resolve(
     with citing(sources):
         settings = merge(sources)
         merged = replace(config, **settings) if isinstance(config, Config) else Config(**settings)
+        if _defaults_to_plaintext(merged):
+            reject_blank_tls(sources, settings)
     return Resolved(merged, sources)
+
+
+def _defaults_to_plaintext(config: Config) -> bool:
+    """Return whether the client may use plaintext only because it has no TLS settings."""
+    if config.discovery_srv is not None:
+        return config.insecure_discovery is None and not config.has_tls
+    return any(not (each.scheme_given or each.secure) for each in config.endpoints)
 
 
 def _seconds(name: str, value: Any) -> float | None:

@@ -13,7 +13,7 @@ from ...client.keys import bytes_of
 from ...client.recipes.mirroring.lag import MirrorLag
 from .. import passwords
 from ..exits import BadArguments, Failure
-from ..flags import FILE, INT64, Verb, is_set_to_false
+from ..flags import FILE, INT64, Verb, is_set_to_false, reject_empty
 from ..output import stderr
 from ..output.output import Output
 from ..output.progress import Progress
@@ -64,12 +64,26 @@ POLL_INTERVAL_SECONDS: Final = 1.0
     "--merge", is_flag=True, help="Catch up faster by merging several revisions into one write."
 )
 @click.option(
-    "--dest-cacert", type=FILE, metavar="FILE", help="CA bundle (PEM) to verify the destination."
+    "--dest-cacert",
+    type=FILE,
+    callback=reject_empty,
+    metavar="FILE",
+    help="CA bundle (PEM) to verify the destination.",
 )
 @click.option(
-    "--dest-cert", type=FILE, metavar="FILE", help="Client certificate (PEM) for the destination."
+    "--dest-cert",
+    type=FILE,
+    callback=reject_empty,
+    metavar="FILE",
+    help="Client certificate (PEM) for the destination.",
 )
-@click.option("--dest-key", type=FILE, metavar="FILE", help="Private key (PEM) for --dest-cert.")
+@click.option(
+    "--dest-key",
+    type=FILE,
+    callback=reject_empty,
+    metavar="FILE",
+    help="Private key (PEM) for --dest-cert.",
+)
 @click.option(
     "--dest-insecure-transport",
     is_flag=True,

@@ -12,7 +12,7 @@ from ..balancing import BUILT_IN
 from ..endpoints import PathLike, parse_endpoints
 from ..errors import ConfigError
 from .documents import load_document
-from .schema import NAMES, POLICY_TABLES, check_table
+from .schema import NAMES, POLICY_TABLES, TLS_SETTINGS, check_table
 from .source import Source
 lazy from .suggestions import unknown_setting
 
@@ -20,6 +20,8 @@ _TABLE: Final = "etcd_pinwheel"
 _TOOL_TABLES: Final = (_TABLE, "etcd-pinwheel")
 _KEYS: Final = (*NAMES, POLICY_TABLES)
 _TABLE_SETTINGS: Final = ("balancer_options", "grpc_options", POLICY_TABLES)
+_NEVER_EMPTY: Final = ("namespace", "cluster_id")
+_UNSET_IF_EMPTY: Final = ("discovery_srv", "discovery_srv_name", *TLS_SETTINGS)
 _URL: Final = re.compile(r"\w\w:/")  # Path turns "://" into ":/", and "C:/" is a drive
 _CREDENTIALS: Final = re.compile(r"[^/\\@:]{2,}:.*@")
 _IMPORT_PATH: Final = re.compile(r"[\w.]+:[^\W\d][\w.]*")
@@ -39,12 +41,12 @@ def read_file(path: PathLike) -> Source:
         raise ConfigError("config", "must be the path of a file; pass a URL as endpoints")
     parsed = load_document(name)
     document = parsed.values
-    if not document and name != os.devnull:  # as a failed template or mount leaves it
-        fix = "write the client's settings into it, or do not name a file"
-        raise ConfigError(name, f"is empty, which may select another cluster or namespace; {fix}")
     title, settings = _client_table(name, document)
-    if settings.get("namespace", ...) is None:  # in YAML, a template's missing value is null
-        settings = {**settings, "namespace": ""}
+    is_empty = not settings and _has_no_values(document)  # as a failed template or mount leaves it
+    if is_empty and name != os.devnull:
+        state = f"has only an empty [{title}] table" if title else "is empty"
+        fix = "write the client's settings into it, or do not name a file"
+        raise ConfigError(name, f"{state}, which may select another cluster or namespace; {fix}")
 
     def line_of(key: str) -> str:
         line = parsed.line_of(*filter(None, title.split(".")), str(key))
@@ -59,8 +61,14 @@ def read_file(path: PathLike) -> Source:
     )
     misplaced = _misplaced(document, settings) if title else []
     ambiguous = {key: ConfigError(key, problem) for key in misplaced}
+    # In YAML, a template's missing value is null. It counts like an empty variable.
+    empty = [key for key, value in settings.items() if value is None or value == ""]
+    blank = {key: key for key in empty if key in _UNSET_IF_EMPTY}
+    values = {key: value for key, value in settings.items() if key not in blank}
+    values |= {key: "" for key in empty if key in _NEVER_EMPTY}
     return Source(
-        _with_empty_tables(settings),
+        _with_empty_tables(values),
+        blank=blank,
         ambiguous=ambiguous,
         origin=lambda key: f"{name}, {line_of(key)}" if key in settings else "",
     )
@@ -80,6 +88,13 @@ def _client_table(name: str, document: Mapping[str, Any]) -> tuple[str, Mapping[
     if Path(name).name == "pyproject.toml" and not document.keys() <= set(_KEYS):
         raise ConfigError(name, f"has no [tool.{_TABLE}] table")
     return "", document
+
+
+def _has_no_values(node: Any) -> bool:
+    """Return whether a document consists only of empty tables."""
+    if isinstance(node, Mapping):
+        return all(map(_has_no_values, node.values()))
+    return node is None
 
 
 def _with_empty_tables(settings: Mapping[str, Any]) -> dict[str, Any]:

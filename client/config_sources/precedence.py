@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from ..endpoints import PathLike, is_connection_url
 from ..errors import ConfigError
-from .schema import DEFAULT_POLICY, NAMES, POLICY_TABLES, check_names, parse_texts
+from .schema import DEFAULT_POLICY, NAMES, POLICY_TABLES, TLS_SETTINGS, check_names, parse_texts
 from .source import Source
 lazy from .file import read_file
 lazy from .injected import is_injected
@@ -85,14 +85,23 @@ def citing(sources: Sequence[Source], *, ignored: Container[str] = ()) -> Iterat
         raise
 
 
+def reject_blank_tls(sources: Sequence[Source], settings: Mapping[str, Any]) -> None:
+    """Raise ConfigError if a TLS setting is empty. Call this if only that selects plaintext."""
+    for source in sources:
+        for name in TLS_SETTINGS:
+            if name in source.blank and name not in settings:
+                problem = "is empty, which would select plaintext; set it for TLS, or remove it"
+                raise ConfigError(source.blank[name], problem)
+
+
 def _reject_blank_discovery(blank: Mapping[str, str], settings: Mapping[str, Any]) -> None:
-    """Raise ConfigError if leaving an empty variable unset would select another cluster."""
+    """Raise ConfigError if leaving an empty setting unset would select another cluster."""
     unset = blank.keys() - settings.keys()  # endpoints also decide discovery_srv
     if "discovery_srv" in unset:
         problem = "is empty, which would select the default endpoint; set it, or set endpoints"
         raise ConfigError(blank["discovery_srv"], problem)
     if "discovery_srv_name" in unset and settings.get("discovery_srv"):
-        problem = "is empty, which would select the records without a suffix; set it, or unset it"
+        problem = "is empty, which would select the records without a suffix; set it, or remove it"
         raise ConfigError(blank["discovery_srv_name"], problem)
 
 

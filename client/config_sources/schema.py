@@ -12,6 +12,8 @@ lazy from .origins import redact
 lazy from .suggestions import unknown_setting, what_is_meant
 
 DEFAULT_POLICY: Final = "health_aware"
+TLS_SETTINGS: Final = ("ca", "cert", "key", "server_name")
+"""The settings that enable TLS."""
 POLICY_TABLES: Final = "balancers"
 """The key of the per-policy option tables, as in ``[balancers.health_aware]``."""
 _IPV6_HOST: Final = r"\s*\[[\da-fA-F]*:[\da-fA-F]*:"
@@ -103,7 +105,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "balancer": str,
     "balancer_options": _options,
     "zone": _optional_string,
-    "cluster_id": _optional_string,
+    "cluster_id": str,  # not optional: without it, a client would accept another cluster
     "namespace": str,  # not optional: without it, a client would reach every key
     "timeout": parse_duration,
     "retry": str,

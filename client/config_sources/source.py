@@ -20,4 +20,4 @@ class Source(NamedTuple):
     origin: Callable[[str], str] = lambda name: ""
     """Returns the variable or the line that has a setting, or "" if there is none."""
     blank: Mapping[str, str] = MappingProxyType({})
-    """The variable of each setting that is left unset because the variable is empty."""
+    """The settings that are left unset because their value is empty, and their names in errors."""

@@ -8,12 +8,11 @@ from typing import Any, Final
 from urllib.parse import unquote
 
 from ..errors import ConfigError
-from .schema import NAMES, check_names, parse_option, parse_texts
+from .schema import NAMES, TLS_SETTINGS, check_names, parse_option, parse_texts
 from .source import Source
 
 _PARTS: Final = re.compile(r"(\w+)://([^/?#]*)([^?]*)\??(.*)", re.DOTALL)
 _OPTION_PREFIX: Final = "balancer_options."
-_TLS_SETTINGS: Final = ("ca", "cert", "key", "server_name")
 _NOT_PARAMETERS: Final = {
     "endpoints": "list the hosts after etcd://",
     "discovery_srv": "use it instead of a URL",
@@ -44,7 +43,7 @@ def parse_url(url: str) -> Source:
             raise ConfigError(name, f"is not a URL parameter; {_NOT_PARAMETERS[name]}")
     settings = _parameters(query)
     is_secure = scheme.lower() == "etcds"
-    for name in _TLS_SETTINGS:
+    for name in TLS_SETTINGS:
         if name in settings and not is_secure:
             raise ConfigError(name, "is a TLS setting, but etcd:// is plaintext; use etcds://")
     username, _, password = credentials.partition(":")

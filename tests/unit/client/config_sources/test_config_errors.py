@@ -249,5 +249,39 @@ def test_an_empty_variable_never_changes_the_cluster(monkeypatch, name, selectin
     Client(**overriding)
 
 
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("etcd_pinwheel:", "a.yaml: has only an empty [etcd_pinwheel] table"),
+        ("discovery_srv:", "discovery_srv: is empty, which would select the default endpoint"),
+        ("discovery_srv: a.test\ndiscovery_srv_name:", "discovery_srv_name: is empty"),
+        ("cluster_id:", "cluster_id: must be a 64-bit ID"),
+        ("endpoints: a\nca:", "ca: is empty, which would select plaintext"),
+        ("discovery_srv: a.test\nserver_name: ''", "server_name: is empty"),
+    ],
+)
+def test_a_missing_value_in_a_file_never_changes_the_target(text, problem):
+    Path("a.yaml").write_text(text)
+    assert str(rejection(config="a.yaml")).startswith(problem)
+
+
+def test_a_missing_value_without_effect_is_ignored():
+    Path("a.yaml").write_text("endpoints: http://a\ndiscovery_srv:\ndiscovery_srv_name:\nca:")
+    Client(config="a.yaml")
+
+
+def test_an_empty_cluster_id_variable_is_rejected(monkeypatch):
+    monkeypatch.setenv("ETCD_PINWHEEL_CLUSTER_ID", "")
+    assert "from ETCD_PINWHEEL_CLUSTER_ID" in str(rejection("a"))
+
+
+def test_an_empty_tls_variable_never_selects_plaintext(monkeypatch):
+    monkeypatch.setenv("ETCD_PINWHEEL_CA", "")
+    assert str(rejection("a")).startswith("ETCD_PINWHEEL_CA: is empty, which would select plain")
+    Client("http://a,https://b")
+    Client("a", server_name="a")
+    Client("a", ca=None)
+
+
 def test_a_host_that_is_named_like_a_setting_is_shown():
     assert "etcd-proxy:2379 is plaintext" in str(rejection("http://etcd-proxy:2379", ca="ca.pem"))

@@ -105,7 +105,6 @@ def test_a_file_is_read_as_editors_save_it(read, name, line_end, encoding):
 @pytest.mark.parametrize(
     "text",
     [
-        "etcd_pinwheel:\n  # timeout: 3\n",
         "balancer_options:\n  # silence: 1\ngrpc_options:\nzone: null\n",
         "balancers:\n  health_aware:\n    # silence: 1\n",
         "404: not found\netcd_pinwheel:\n  balancers: {}\n",
