@@ -92,7 +92,7 @@ class SrvDomain:
     def look_up(self, *, requires_tls: bool) -> Flow[tuple[Endpoint, ...]]:
         """Return the endpoints in DNS. Raises DiscoveryFailed if there are none.
 
-        With ``requires_tls``, only the TLS name is looked up, so a forged response cannot turn TLS
+        With ``requires_tls``, plaintext records are an error, so a forged response cannot turn TLS
         off.
         """
         try:
@@ -117,8 +117,7 @@ class SrvDomain:
             if found:
                 self._domain, self._is_found = domain, True
                 return found
-        both = srv_names(self._domain, self._config.discovery_srv_name)
-        names = f"{both[0]} (TLS is required)" if requires_tls else ", ".join(both)
+        names = ", ".join(srv_names(self._domain, self._config.discovery_srv_name))
         others = ", ".join(each for each in domains if each != self._domain)
         also = f" (also tried {others})" if others else ""
         raise DiscoveryFailed(f"no SRV records found for {self._domain}: {names}{also}")
@@ -138,8 +137,11 @@ class SrvDomain:
         tls_name, plaintext_name = srv_names(domain, self._config.discovery_srv_name)
         records = yield from self._ask(LookUp(self._resolver, tls_name), records_of)
         endpoints = endpoints_of(records, "https")
-        if not endpoints and not requires_tls:
+        if not endpoints:
             plain = yield from self._ask(LookUp(self._resolver, plaintext_name), records_of)
+            if plain and requires_tls:
+                problem = f"{domain} has only plaintext SRV records, but TLS is required"
+                raise DiscoveryFailed(f"{problem}; publish {tls_name}")
             records, endpoints = records + plain, endpoints_of(plain, "http")
         self._channel.check_open()
         if records and not endpoints:

@@ -354,6 +354,13 @@ def test_ndots_decides_whether_the_domain_as_written_comes_first(server, zone, c
         assert discovered(connect(discovery_srv=domain)) == [url_of(server)]
 
 
+def test_plaintext_records_end_the_search_of_a_client_that_requires_tls(zone, connect):
+    zone["_etcd-client._tcp.etcd.shop.svc.local."] = records_at(1)
+    zone["_etcd-client-ssl._tcp.etcd.svc.local."] = records_at(1)
+    with pytest.raises(DiscoveryFailed, match=r"etcd\.shop\.svc\.local has only plaintext"):
+        discovered(connect(discovery_srv="etcd", insecure_discovery=False))
+
+
 def test_only_a_domain_without_records_continues_the_search(server, zone, connect):
     own = "_etcd-client._tcp.etcd.shop.svc.local."
     zone |= {own: ["broken"], "_etcd-client._tcp.etcd.svc.local.": records_at(1)}

@@ -348,22 +348,22 @@ def test_closing_the_client_ends_discovery() -> None:
 
 
 @pytest.mark.parametrize("is_insecure", [None, True])
-def test_a_domain_with_tls_records_is_not_asked_for_plaintext(is_insecure: bool | None) -> None:
+def test_a_domain_with_tls_records_is_never_used_in_plaintext(is_insecure: bool | None) -> None:
     harness = DiscoveryHarness(discovery_srv="example.com", insecure_discovery=is_insecure)
     with pytest.raises(StopIteration) as stop:
         respond(harness.discovery.once(), [[ONE]])
     assert stop.value.value == (Endpoint(ONE_URL),)
     with pytest.raises(DiscoveryFailed, match="TLS is required"):  # nor by a later sync
-        respond(harness.discovery.once(), [[]])
+        respond(harness.discovery.once(), [[], [ONE]])
 
 
 @pytest.mark.parametrize(
     "settings", [{"server_name": "a", "insecure_discovery": True}, {"insecure_discovery": False}]
 )
-def test_a_client_that_requires_tls_looks_up_only_the_tls_records(settings: dict[str, Any]) -> None:
+def test_a_client_that_requires_tls_rejects_plaintext_records(settings: dict[str, Any]) -> None:
     harness = DiscoveryHarness(discovery_srv="example.com", **settings)
-    with pytest.raises(DiscoveryFailed, match=r"-ssl\._tcp\.example\.com \(TLS is required\)"):
-        respond(harness.discovery.once(), [[]])
+    with pytest.raises(DiscoveryFailed, match=r"only plaintext SRV records, but TLS is required"):
+        respond(harness.discovery.once(), [[], [ONE]])
 
 
 def start_refresh(harness: DiscoveryHarness) -> Any:
@@ -382,8 +382,9 @@ def test_a_refresh_does_not_replace_tls_with_plaintext() -> None:
     harness = DiscoveryHarness(discovery_srv="example.com")
     flow = start_refresh(harness)
     assert next(flow).name == "_etcd-client-ssl._tcp.example.com"
+    assert flow.send([]).name == "_etcd-client._tcp.example.com"
     with pytest.raises(StopIteration):
-        flow.send([])
+        flow.send([ONE])
     assert str(harness.endpoint_set) == ONE_URL
 
 
