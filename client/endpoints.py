@@ -92,26 +92,35 @@ class Endpoint:
     """The normalized URL, which identifies the endpoint throughout the client."""
     tls: Tls | None = None
     """The endpoint's own TLS settings. With None, a TLS endpoint uses the client's settings."""
-    scheme_given: bool = field(init=False, repr=False, compare=False)
-    """Whether the application chose the scheme, which then determines whether TLS is used. An
-    explicit ``http://`` also allows credentials in plaintext."""
     zone: str | None = field(default=None, kw_only=True, repr=False)
     """The member's availability zone, or None if it is unknown."""
     labels: Mapping[str, str] = field(default_factory=dict, kw_only=True, repr=False, hash=False)
     """Other attributes of the endpoint. Balancers get them together with ``zone``."""
     _socket: str = field(default="", init=False, repr=False, compare=False)
     """The full path of a relative Unix socket, once a client has resolved it."""
+    _implied_url: str = field(default="", kw_only=True, repr=False, compare=False)
+    """``url`` if its scheme was not written. ``dataclasses.replace`` passes both on, so the
+    normalized ``http://`` does not become the application's choice."""
 
     def __post_init__(self) -> None:
         check_zone(self.zone)
         object.__setattr__(self, "labels", _checked_labels(self.labels))
         url = normalize(self.url)
-        object.__setattr__(self, "scheme_given", _has_scheme(self.url))
-        if self.tls is not None and not self.scheme_given:
+        is_implied = not _has_scheme(self.url) or self.url == self._implied_url
+        if self.tls is not None and is_implied and url.startswith("http:"):
             url = _with_tls(url)
         object.__setattr__(self, "url", url)
+        object.__setattr__(self, "_implied_url", url if is_implied else "")
         if self.tls is not None and not self.secure:
             raise ConfigError("tls", f"requires an https:// or unixs:// endpoint; got {self.url}")
+
+    @property
+    def scheme_given(self) -> bool:
+        """Whether the application chose the scheme, which then determines whether TLS is used.
+
+        An explicit ``http://`` also allows credentials in plaintext.
+        """
+        return not self._implied_url
 
     @property
     def secure(self) -> bool:
@@ -175,9 +184,7 @@ def with_plaintext_consent(endpoint: Endpoint, has_consent: bool) -> Endpoint:
     """Return a plaintext TCP endpoint as if it were written with, or without, ``http://``."""
     if not endpoint.url.startswith("http:"):
         return endpoint
-    marked = copy(endpoint)
-    object.__setattr__(marked, "scheme_given", has_consent)
-    return marked
+    return replace(endpoint, _implied_url="" if has_consent else endpoint.url)
 
 
 def resolved_socket(endpoint: Endpoint) -> str:
