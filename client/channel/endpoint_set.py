@@ -53,6 +53,7 @@ class EndpointSet[Setup]:
         """The endpoints that the application chose last, which discovery may have replaced."""
         self._setups = {each: self._first_setup(each) for each in config.endpoints}
         self.plaintext_guard = PlaintextGuard(config)
+        self.plaintext_guard.check(config.endpoints)
 
     def _first_setup(self, endpoint: Endpoint) -> Setup | None:
         try:

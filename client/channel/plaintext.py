@@ -32,26 +32,25 @@ class PlaintextGuard:
     Endpoints and secrets can both arrive after the client is created, and whichever comes second
     raises ConfigError. So no request, stream or background check has to be inspected when it is
     sent. Once a secret is admitted, it counts for good, because a lease or a watch may hold it.
-
-    Args:
-        config: The client's settings. ConfigError is raised if they already expose a secret.
-        fixes: The advice in an error, for a driver that has its own way to choose the scheme.
     """
 
-    def __init__(self, config: Config, fixes: str = _FIXES) -> None:
-        self._fixes = fixes
+    def __init__(self, config: Config) -> None:
         self._is_simulated = environment.current().is_simulated
         self._is_proxied = _has_remote_proxy(config)
         self._uses_srv = config.discovery_srv is not None
         self._lock = environment.current().new_rlock()  # a signal handler may create a view
         self._endpoints: Sequence[Endpoint] = config.endpoints
         self._secret = secret_of(config)
-        self.check(config.endpoints)
 
-    def check(self, endpoints: Iterable[Endpoint], *, is_discovered: bool = False) -> None:
-        """Raise ConfigError if the client has a secret that one of the endpoints would expose."""
+    def check(
+        self, endpoints: Iterable[Endpoint], *, is_discovered: bool = False, fixes: str = _FIXES
+    ) -> None:
+        """Raise ConfigError if the client has a secret that one of the endpoints would expose.
+
+        ``fixes`` is the error's advice, for a driver that has its own way to choose the scheme.
+        """
         if self._secret is not None:
-            self._reject_exposure(self._secret, endpoints, is_discovered)
+            self._reject_exposure(self._secret, endpoints, is_discovered, fixes)
 
     @contextmanager
     def switching_to(self, endpoints: Sequence[Endpoint]) -> Iterator[None]:
@@ -76,7 +75,7 @@ class PlaintextGuard:
             self.admit(secret)
 
     def _reject_exposure(
-        self, secret: str, endpoints: Iterable[Endpoint], is_discovered: bool
+        self, secret: str, endpoints: Iterable[Endpoint], is_discovered: bool, fixes: str = _FIXES
     ) -> None:
         exposed = [each.target for each in endpoints if self._lacks_consent(each)]
         if not exposed:
@@ -84,7 +83,7 @@ class PlaintextGuard:
         problem = f"the {secret} would be sent in plaintext to {', '.join(exposed)}"
         if is_discovered and self._uses_srv:
             raise ConfigError("discovery_srv", f"{problem}; {_SRV_FIXES}")
-        raise ConfigError("endpoints", f"{problem}; {self._fixes}")
+        raise ConfigError("endpoints", f"{problem}; {fixes}")
 
     def _lacks_consent(self, endpoint: Endpoint) -> bool:
         if self._is_simulated:  # nothing leaves the process
@@ -109,7 +108,7 @@ def usable_endpoints(
     """
     by_url = {each.url: each for each in known}
     requires_tls = has_tls or any(each.secure for each in known)
-    has_consent = any(each.scheme_given and each.url.startswith("http:") for each in known)
+    has_consent = consents_to_plaintext(known)
     usable = []
     for url in urls:
         with suppress(ConfigError):
@@ -119,6 +118,11 @@ def usable_endpoints(
             elif endpoint.secure or not requires_tls:
                 usable.append(with_plaintext_consent(endpoint, has_consent))
     return usable
+
+
+def consents_to_plaintext(endpoints: Iterable[Endpoint]) -> bool:
+    """Return whether endpoints that are discovered through these may get secrets without TLS."""
+    return any(each.scheme_given and each.url.startswith("http:") for each in endpoints)
 
 
 def secret_of(config: Config) -> str | None:
