@@ -189,7 +189,7 @@ class Discovery:
     def _look_up(self, srv: SrvDomain) -> Flow[tuple[Endpoint, ...]]:
         """Return the endpoints of the domain's TLS records, or else of its plaintext records.
 
-        A client that uses TLS ignores the latter, so a lost or forged response cannot turn it off.
+        A client that uses TLS rejects the latter, so a lost or forged response cannot turn it off.
         """
         allows_plaintext = self._config.insecure_discovery
         uses_tls = self._config.has_tls or any(each.secure for each in self._endpoint_set.endpoints)
@@ -354,8 +354,10 @@ class Discovery:
         except Exception as error:
             self._failures += 1
             reason = events.describe(error)
-            config_error = error if isinstance(error, ConfigError) else None
-            self._caller.channel.set_missing(reason, config_error)
+            if isinstance(error, ConfigError):
+                self._caller.channel.set_missing(error.problem, error)
+            else:
+                self._caller.channel.set_missing(reason)
             events.endpoints_sync_failed(reason, self._failures)
             return error
         self._failures = 0

@@ -13,7 +13,7 @@ from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
 from ..channel.checks import diagnose_stream
 from ..channel.subchannel import Runtime, Subchannel
-from ..errors import EtcdError, NotSent, PermissionDenied
+from ..errors import ConfigError, EtcdError, NotSent, PermissionDenied
 from ..interceptors.caller import Caller
 from ..runtime import events
 from ..runtime.clock import clock_that_counts_sleep
@@ -248,6 +248,9 @@ class Pump[Q, R]:
         try:
             return attempt.metadata(self._metadata)
         except AttemptFailed:
+            raise
+        except ConfigError as error:  # a hook has added a secret that would go in plaintext
+            events.background_error("interceptor_failed", error)
             raise
         except Exception as error:
             raise _failed("interceptor", error, self._rpc) from error

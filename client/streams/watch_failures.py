@@ -6,11 +6,11 @@ from typing import Final
 
 from ..auth.token import TokenRejections
 from ..error_handler.classification import is_about_token
-from ..errors import NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated
+from ..errors import ConfigError, NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated
 from .watcher import Watcher
 
-FATAL: Final = (NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated)
-"""Stream errors that end all watches, after any retries for tokens or oversized responses."""
+FATAL: Final = (ConfigError, NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated)
+"""Stream errors that end the watches, after any retries for tokens or oversized responses."""
 MAX_OVERSIZED_RETRIES: Final = 3
 """etcd does not fragment events that are ready before it has confirmed the watch's creation. That
 happens only while its stream is busy, so a new stream is likely to get them in fragments."""

@@ -21,7 +21,7 @@ from ...protos.etcdserverpb import ResponseHeader, WatchCancelRequest, WatchRequ
 from ...protos.rpcs import WATCH_WATCH
 from ..error_handler.advice import explain_denial, explain_missing_user
 from ..error_handler.classification import is_about_token, was_not_processed
-from ..errors import CallError, HistoryLost, PermissionDenied, Unauthenticated
+from ..errors import CallError, ConfigError, HistoryLost, PermissionDenied, Unauthenticated
 from ..server_profile import Profile
 from .heartbeat import PING, RECHECK_SECONDS, Heartbeat
 from .history import HistoryCheck
@@ -437,8 +437,9 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._end(watcher, error)
 
     def _survives(self, watcher: Watcher, error: Exception | None) -> bool:
-        """Return whether a watch survives an error because a new token may arrive."""
-        return self._awaits_tokens and watcher.created and isinstance(error, Unauthenticated)
+        """Return whether a watch survives an error, as a new token or certificate may arrive."""
+        awaits_token = self._awaits_tokens and isinstance(error, Unauthenticated)
+        return watcher.created and (awaits_token or isinstance(error, ConfigError))
 
     def _recreate_silenced(self, watch_id: int, now: float) -> None:
         """Re-create the watch that shares its ID with a rejected create request.

@@ -4,6 +4,7 @@ The client takes ``127.1`` for another machine, although it is a spelling of 127
 """
 
 import pickle
+from dataclasses import replace
 
 import pytest
 
@@ -12,6 +13,7 @@ from etcd_pinwheel import (
     Client,
     Config,
     ConfigError,
+    Endpoint,
     Interceptor,
     SrvRecord,
 )
@@ -66,6 +68,13 @@ def test_a_copy_of_the_settings_keeps_the_choice():
     Client(config=pickle.loads(pickle.dumps(Config.from_url("etcd://127.1"))), **USER)
     with pytest.raises(ConfigError, match=BOTH_FIXES):
         Client(config=pickle.loads(pickle.dumps(Client("127.1").config)), **USER)
+
+
+def test_a_modified_endpoint_keeps_the_choice():
+    Client(replace(Endpoint("http://127.1"), zone="a"), **USER)
+    Client(replace(Endpoint("127.2"), url="http://127.1"), **USER)
+    with pytest.raises(ConfigError, match=BOTH_FIXES):
+        Client(replace(Endpoint("127.1"), zone="a"), **USER)
 
 
 def test_an_address_behind_a_remote_proxy_is_not_local():
@@ -185,6 +194,25 @@ async def test_an_async_call_does_not_wait_for_rejected_srv_records(port):
     async with AsyncClient(**plaintext_records(port), token="a.b.c") as etcd:
         with pytest.raises(ConfigError, match="insecure_discovery=True"):
             await etcd.get("a")
+
+
+def test_a_watch_does_not_wait_for_rejected_settings(port):
+    for settings, message in [
+        (plaintext_records(port) | USER, "^discovery_srv: the password"),
+        ({"endpoints": f"127.1:{port}", "interceptors": [Bearer("stream")]}, BOTH_FIXES),
+    ]:
+        with Client(**settings) as etcd, pytest.raises(ConfigError, match=message):
+            etcd.watch("a").open()
+
+
+@pytest.mark.parametrize("protocol", ["http", "https"])
+def test_a_driver_applies_its_protocol_to_other_sources(monkeypatch, protocol):
+    monkeypatch.setenv("ETCD_PINWHEEL_ENDPOINTS", "127.1:5")
+    (endpoint,) = client_config("", protocol, USER).endpoints
+    assert (endpoint.url, endpoint.scheme_given) == (f"{protocol}://127.1:5", True)
+    monkeypatch.delenv("ETCD_PINWHEEL_ENDPOINTS")
+    monkeypatch.setenv("ETCD_PINWHEEL_DISCOVERY_SRV", "example.test")
+    assert client_config("", protocol, USER).insecure_discovery is (protocol == "http")
 
 
 def test_a_driver_names_its_protocol_option():
