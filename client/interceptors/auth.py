@@ -108,6 +108,7 @@ class AuthInterceptor(Interceptor):
             text = f"no token: {cause.text.removeprefix('nothing was sent: ')}"
         else:
             cause = call.out_of_time(text := "no token came in time")
+            cause.reasons = self._tracker.channel.reasons()
         error = NotSent(
             f"nothing was sent: {text}",
             code=cause.code,
