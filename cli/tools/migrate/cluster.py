@@ -9,7 +9,8 @@ from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
 
-from ....client.errors import CallError, PermissionDenied, Unauthenticated
+from ....client.channel.plaintext import consents_to_plaintext, secret_of
+from ....client.errors import CallError, ConfigError, PermissionDenied, Unauthenticated
 from ....client.runtime.thread_pool import threads
 from ....client.sync.client import Client
 from ....protos import etcdserverpb as pb
@@ -53,6 +54,7 @@ class Cluster:
 
     def __init__(self, session: Session, closing: ExitStack) -> None:
         """Fetch the member list from the session's endpoints. May raise ``CallError``."""
+        _check_plaintext(session)
         self._session = session
         self._closing = closing.enter_context(ExitStack())
         self._etcd = session.etcd
@@ -200,6 +202,21 @@ class Cluster:
                 each.ID: pool.submit(send, each, rpc, request, timeout_seconds) for each in members
             }
             return {member_id: future.result() for member_id, future in futures.items()}
+
+
+def _check_plaintext(session: Session) -> None:
+    """Raise ConfigError now if a new member's client URL could stop the migration halfway.
+
+    That URL is unknown until the member has been added and started, and may be on any machine.
+    """
+    secret, endpoints = secret_of(session.config), session.endpoints
+    uses_tls = session.config.has_tls or any(each.secure for each in endpoints)
+    if secret and not (uses_tls or consents_to_plaintext(endpoints)):
+        raise ConfigError(
+            "endpoints",
+            f"the {secret} would be sent in plaintext to the new members; write the endpoints with"
+            " https:// for TLS, or with http:// to allow plaintext",
+        )
 
 
 def _is_reachable(member: pb.Member) -> bool:

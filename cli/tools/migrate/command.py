@@ -224,7 +224,7 @@ class Migration:
         assert new is not None
         self._report(
             f"{new.name} is now a voter. Add its endpoint to your applications before {old.name} is"
-            f" removed: {', '.join(new.clientURLs)}"
+            f" removed: {', '.join(self._cluster.urls_of(new))}"
         )
         for warning in removal_warnings(old, members, health.statuses):
             self._report(warning)

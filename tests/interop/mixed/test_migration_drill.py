@@ -122,7 +122,8 @@ def test_each_release_migrates_to_the_bundled_server_with_strict_checks(etcd):
             client.put("kept", "yes")
         enable_auth(old)
         operator = Operator(stack, "a", flags=())
-        code, output = operator.migrate([old.endpoint], ["m1"], "a", None, "--user=root:secret")
+        endpoints = [f"http://{old.endpoint}"]  # allows the password in plaintext
+        code, output = operator.migrate(endpoints, ["m1"], "a", None, "--user=root:secret")
         assert (code, f"using etcd {etcd.parent.name[:3]} or the bundled" in output) == (0, True)
         assert ("m1 is the last member on" in output) == (etcd.parent.name < "3.7")
         with client_of(operator.started["a"], **ROOT) as client:

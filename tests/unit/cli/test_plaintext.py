@@ -9,14 +9,21 @@ from types import SimpleNamespace
 import pytest
 
 from etcd_pinwheel.cli.connection import ETCDCTL_COMMANDS
-from etcd_pinwheel.cli.exits import Failure
+from etcd_pinwheel.cli.exits import BAD_ARGUMENTS, Failure
 from etcd_pinwheel.cli.program import COMMANDS
 from etcd_pinwheel.cli.session import Session
-from etcd_pinwheel.cli.tools.migrate.cluster import Cluster, NotYet
+from etcd_pinwheel.cli.tools.migrate.cluster import Cluster, Health, NotYet
+from etcd_pinwheel.cli.tools.migrate.command import Migration
+from etcd_pinwheel.cli.tools.migrate.steps import replacements
 from etcd_pinwheel.cli.verbs.each_member import Members
 from etcd_pinwheel.client.errors import ConfigError
 from etcd_pinwheel.protos import rpcs
-from etcd_pinwheel.protos.etcdserverpb import Member, MemberListResponse, StatusRequest
+from etcd_pinwheel.protos.etcdserverpb import (
+    Member,
+    MemberListResponse,
+    StatusRequest,
+    StatusResponse,
+)
 
 BOTH = Member(ID=1, name="a", clientURLs=["http://127.1:1", "https://127.1:2"])
 PLAINTEXT = Member(ID=2, name="b", clientURLs=["http://127.2:1"])
@@ -44,6 +51,28 @@ def test_a_tls_flag_is_never_ignored(pinwheel, etcd_member, flag):
     ended = pinwheel("get", "a", f"--endpoints=http://{etcd_member.endpoint}", flag)
     assert ended.code
     assert "is plaintext, but" in ended.err
+
+
+@pytest.mark.parametrize("prefix", ["--", "--dest-"])
+@pytest.mark.parametrize("name", ["cacert", "cert", "key"])
+def test_an_empty_tls_flag_is_rejected(pinwheel, prefix, name):
+    ended = pinwheel("make-mirror", "--endpoints=127.0.0.1:1", "127.0.0.1:2", f"{prefix}{name}=")
+    assert ended.code == BAD_ARGUMENTS
+    assert f"{prefix}{name} is empty" in ended.err
+
+
+@pytest.mark.parametrize(
+    "flags", [{"discovery_srv": ""}, {"discovery_srv": "example.test", "discovery_srv_name": ""}]
+)
+def test_an_empty_discovery_flag_is_rejected(flags):
+    with pytest.raises(ConfigError, match="must be a non-empty string"):
+        _ = session_with(**flags).config
+
+
+def test_a_login_does_not_hide_why_the_connection_fails(pinwheel, etcd_member):
+    endpoints = f"--endpoints=https://{etcd_member.endpoint}"
+    ended = pinwheel("get", "a", endpoints, "--user=alice:s3cret", "--command-timeout=500ms")
+    assert "use http://" in ended.err
 
 
 @pytest.mark.parametrize(
@@ -81,7 +110,21 @@ def test_migrate_waits_for_a_member_to_advertise_tls():
             cluster.send(PLAINTEXT, rpcs.MAINTENANCE_STATUS, StatusRequest())
 
 
-def test_migrate_takes_no_advertised_scheme_for_consent():
-    session = session_with(PLAINTEXT, endpoints="127.0.0.1:3", user="root:s3cret")
-    with ExitStack() as closing, pytest.raises(ConfigError, match="to allow plaintext"):
-        Cluster(session, closing).health()
+def test_migrate_requires_consent_before_it_knows_the_new_members():
+    with ExitStack() as closing:
+        Cluster(session_with(endpoints="http://127.0.0.1:3", user="root:s3cret"), closing)
+        with pytest.raises(ConfigError, match=r"to the new members; .* to allow plaintext"):
+            Cluster(session_with(endpoints="127.0.0.1:3", user="root:s3cret"), closing)
+
+
+def test_migrate_announces_only_the_tls_endpoint(capsys):
+    new = Member(ID=3, name="c", peerURLs=["https://127.3:3"], clientURLs=BOTH.clientURLs)
+    plan = replacements(["a"], "c=https://127.3:3")
+    statuses = dict.fromkeys((1, 3), StatusResponse(version="3.7.0"))
+    options = {"with_hashes": False, "with_peer_check": False, "confirm": False}
+    with session_with(BOTH, new, endpoints="https://127.0.0.1:3") as session, ExitStack() as stack:
+        migration = Migration(session, Cluster(session, stack), plan, **options)
+        migration._hand_over(plan[0], Health(BOTH, statuses))
+    printed = capsys.readouterr().out
+    assert "https://127.1:2" in printed
+    assert "http://" not in printed
