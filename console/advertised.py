@@ -7,14 +7,13 @@ and does not take every failure there as proof that the member is down.
 
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 
+from ..client.channel.plaintext import usable_endpoints
 from ..client.config import Config
 from ..client.config_sources.schema import DEFAULT_POLICY
 from ..client.doctor.observations import address_of
 from ..client.endpoints import Endpoint, is_local
-from ..client.errors import ConfigError
 from ..client.operations.members import Member
 from .member_state import StatusReport, member_states, reported_leader
 
@@ -24,30 +23,30 @@ def advertised_endpoints(
 ) -> Mapping[int, Endpoint]:
     """Return an endpoint for each member that advertises a URL that is safe to try, by member ID.
 
-    The URL must belong to that member alone. It must use TLS if a given endpoint does, and may be
-    local only if a given endpoint is. Credentials leave the machine in plaintext only if they
-    already do, because a local endpoint may be an encrypted tunnel.
+    The client's rules for discovered endpoints apply, and stricter ones, because nobody asked for
+    this discovery. The URL must belong to that member alone, and may be local only if a given
+    endpoint is. Credentials leave the machine in plaintext only if they already do, because a
+    local endpoint may be an encrypted tunnel.
     """
     uses = Counter(address_of(url) for member in members for url in set(member.client_urls))
     uses.update(address_of(each.url) for each in given)
-    needs_tls = any(each.secure for each in given)
+    uses_tls = any(each.secure for each in given)
     allows_local = any(is_local(each.url) for each in given)
     allows_exposure = not has_credentials or any(each.in_the_open for each in given)
     tls = next((each.tls for each in given if each.tls), None)
 
     def is_safe(endpoint: Endpoint) -> bool:
         return (
-            endpoint.secure == needs_tls
+            endpoint.secure == uses_tls
             and (allows_local or not is_local(endpoint.url))
             and (allows_exposure or not endpoint.in_the_open)
         )
 
     found: dict[int, Endpoint] = {}
     for member in members:
-        for url in member.client_urls:
-            with suppress(ConfigError):
-                if uses[address_of(url)] == 1 and is_safe(endpoint := Endpoint(url, tls)):
-                    found.setdefault(member.id, endpoint)
+        own = [url for url in member.client_urls if uses[address_of(url)] == 1]
+        if safe := next(filter(is_safe, usable_endpoints(own, given)), None):
+            found[member.id] = replace(safe, tls=tls)
     return found
 
 

@@ -22,7 +22,7 @@ from starlette.routing import BaseRoute, Route
 
 from ...client.aio.client import AsyncClient
 from ...client.config import Config
-from ...client.errors import EtcdError, PermissionDenied, Unauthenticated
+from ...client.errors import ConfigError, EtcdError, PermissionDenied, Unauthenticated
 from ...client.runtime.flow import REQUIRE_LEADER
 from ..errors import error_json
 from ..fields import Fields, body_of
@@ -129,6 +129,8 @@ class Sessions:
             async with self._logins:
                 visitor = await self._authenticate(fields.text("user"), fields.text("password"))
         except EtcdError as error:
+            if isinstance(error, ConfigError) and not self._is_shared:
+                raise  # whoever has the token is the operator, and needs the fix
             # The details name the cluster's members, so only the operator gets them
             if not isinstance(error, Unauthenticated):
                 _log.warning("etcd could not check a login: %s", error)

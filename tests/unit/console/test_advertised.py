@@ -42,6 +42,12 @@ def test_credentials_do_not_bypass_a_tunnel_in_plaintext(given, is_used):
     assert bool(advertised_endpoints([ALDER], [Endpoint(given)], has_credentials=True)) == is_used
 
 
+@pytest.mark.parametrize("given", ["a:1", "http://a:1"])
+def test_an_advertised_url_inherits_the_choice_of_plaintext(given):
+    found = advertised_endpoints([ALDER], [Endpoint(given)])[1]
+    assert found.scheme_given == Endpoint(given).scheme_given
+
+
 def test_an_advertised_url_gets_the_tls_settings_of_the_given_endpoint():
     tls = Tls(ca=b"certificate")
     members = [member(1, "alder", urls=["https://b:1"])]

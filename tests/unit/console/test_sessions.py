@@ -112,6 +112,17 @@ async def test_a_local_login_requires_the_token_first(make_console, root_config)
     assert await user_of(user) == ""
 
 
+@pytest.mark.parametrize("is_shared", [False, True])
+async def test_a_login_in_plaintext_shows_the_operator_both_fixes(make_console, is_shared):
+    """``127.1`` counts as another machine."""
+    store, browser = make_console(Config(endpoints=("127.1:1",)), is_shared=is_shared)
+    user = browser()
+    await user.ask("GET", f"/enter?token={store.token}")
+    trouble = (await user.ask("POST", "/api/login", ALICE)).json["trouble"]
+    assert trouble["cause"] == "client-config"
+    assert ("https:// for TLS, or with http://" in trouble["text"]) is not is_shared
+
+
 async def test_a_session_ends_on_logout_or_when_idle(make_console, root_config):
     store, browser = make_console(root_config, is_shared=True)
     alice, elsewhere = browser(), browser()
