@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from etcd_pinwheel import AsyncClient, EtcdError, NotSent
+from etcd_pinwheel import AsyncClient, ConfigError, EtcdError, NotSent
 from etcd_pinwheel.testing import LocalCluster, simulate
 from tests.support.faults.simulated import followers, outage, warm
 from tests.support.paths import ROOT
@@ -14,6 +14,7 @@ from tests.support.secured.simulated import ALICE, enable_auth
 from tests.support.waiting import eventually
 
 QUOTA_BYTES = 1 << 20
+PLAINTEXT = "would be sent in plaintext"
 
 
 async def stopped_cluster(cluster, etcd):
@@ -146,7 +147,12 @@ CONNECTIONS = {
 def test_every_entry_is_covered():
     page = (ROOT / "docs" / "client" / "troubleshooting.md").read_text()
     entries = {each.strip("`") for each in re.findall(r"^### (.+)", page, re.MULTILINE)}
-    assert entries | {"on lease 0"} == SIMULATED.keys() | CONNECTIONS.keys()
+    assert entries | {"on lease 0"} == SIMULATED.keys() | CONNECTIONS.keys() | {PLAINTEXT}
+
+
+def test_a_password_without_tls():
+    with pytest.raises(ConfigError, match=PLAINTEXT):
+        AsyncClient("127.1", **ALICE)  # counts as another machine
 
 
 @pytest.mark.parametrize("message", SIMULATED)
