@@ -337,7 +337,8 @@ def test_an_empty_variable_sets_nothing(tmp_path: Path) -> None:
     """As ``${CA:-}`` leaves it. What has to be something is not to be empty."""
     names = ("CA", "CERT", "KEY", "SERVER_NAME", "USERNAME", "PASSWORD", "INSECURE_DISCOVERY")
     environ = {f"ETCD_PINWHEEL_{name}": "" for name in names}
-    assert resolve_config(environ=environ) == Config()
+    plaintext = {"endpoints": "http://a"}
+    assert resolve_config(plaintext, environ=environ) == resolve_config(plaintext, environ={})
     (tmp_path / "etcd.toml").write_text('ca = "ca.pem"')
     assert resolve_config(file=tmp_path / "etcd.toml", environ=environ) == Config(ca="ca.pem")
     for name in ("ENDPOINTS", "TIMEOUT", "BALANCER"):
