@@ -149,7 +149,7 @@ class AsyncClaim:
                 await self._lease.open()
             await self._key.reserve()
             await self._join()
-            self._hold.begin(self, self._lease, is_shared=not self._has_own_lease)
+            self._hold.begin(self._key, self._lease, is_shared=not self._has_own_lease)
         except GeneratorExit:  # the event loop was closed, so nothing can be awaited
             self._leave_later()
             raise
@@ -170,6 +170,7 @@ class AsyncClaim:
         self._raise_if_lost()
         joined = await self._key.create(self._value)
         self._key.on_missing = partial(self._lost.end, LossReason.DELETED)
+        self._key.on_stop = self._on_stop
         self._deletion = KeyDeletion(self._core, joined.own, self._on_deleted, self._on_unverified)
         self._deletion.start(joined.revision)
         if not joined.holds:
@@ -306,6 +307,12 @@ class AsyncClaim:
         assert self._lost is not None
         self._lost.end(LossReason.after(cause), cause)
 
+    def _on_stop(self, closing: ClientClosed | None) -> None:
+        """Tell the holder that the client or the lease is being closed."""
+        assert self._lost is not None
+        self._lost.end(LossReason.CLOSED, closing)
+        self._lost.alert()
+
     def _on_loss(self) -> None:
         """End the wait. If the key is gone, free its name for another claim on the same lease."""
         self._stop_checks()
@@ -377,29 +384,6 @@ class AsyncClaim:
         else:
             await self._key.delete(timeout)
         self._key.mark_gone()
-
-    def tell_to_stop(self, closing: ClientClosed | None) -> None:
-        """Implement :class:`.HeldClaim`.
-
-        :meta private:
-        """
-        assert self._lost is not None
-        self._lost.end(LossReason.CLOSED, closing)
-        self._lost.alert()
-
-    async def record_shutdown(self, seconds: float) -> None:
-        """Implement :class:`.HeldClaim`. A queue of keys counts no attempts.
-
-        :meta private:
-        """
-
-    async def release_through(self, core: AsyncRecipeCore, seconds: float) -> None:
-        """Implement :class:`.HeldClaim`.
-
-        :meta private:
-        """
-        self._stop()
-        await self._key.delete_through(core, seconds)
 
     @postponable
     def _leave_later(self) -> None:

@@ -68,9 +68,10 @@ class AsyncLossSignal:
             InvalidArgument: ``timeout`` is not a number or None.
         """
         seconds = wait_seconds("timeout", timeout)
-        if not self.is_set():
-            await self._event.wait(seconds)
-        return self.is_set()
+        is_lost = self.is_set() or await self._event.wait(seconds)
+        if is_lost:
+            self._was_seen = True
+        return is_lost
 
     def add_callback(self, callback: Callable[[LossReason], object]) -> None:
         """Register a function to call on loss, or call it now if the loss has already occurred.

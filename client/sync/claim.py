@@ -150,7 +150,7 @@ class Claim:
                 self._lease.open()
             self._key.reserve()
             self._join()
-            self._hold.begin(self, self._lease, is_shared=not self._has_own_lease)
+            self._hold.begin(self._key, self._lease, is_shared=not self._has_own_lease)
         except GeneratorExit:  # the event loop was closed, so nothing can be awaited
             self._leave_later()
             raise
@@ -171,6 +171,7 @@ class Claim:
         self._raise_if_lost()
         joined = self._key.create(self._value)
         self._key.on_missing = partial(self._lost.end, LossReason.DELETED)
+        self._key.on_stop = self._on_stop
         self._deletion = KeyDeletion(self._core, joined.own, self._on_deleted, self._on_unverified)
         self._deletion.start(joined.revision)
         if not joined.holds:
@@ -307,6 +308,12 @@ class Claim:
         assert self._lost is not None
         self._lost.end(LossReason.after(cause), cause)
 
+    def _on_stop(self, closing: ClientClosed | None) -> None:
+        """Tell the holder that the client or the lease is being closed."""
+        assert self._lost is not None
+        self._lost.end(LossReason.CLOSED, closing)
+        self._lost.alert()
+
     def _on_loss(self) -> None:
         """End the wait. If the key is gone, free its name for another claim on the same lease."""
         self._stop_checks()
@@ -378,29 +385,6 @@ class Claim:
         else:
             self._key.delete(timeout)
         self._key.mark_gone()
-
-    def tell_to_stop(self, closing: ClientClosed | None) -> None:
-        """Implement :class:`.HeldClaim`.
-
-        :meta private:
-        """
-        assert self._lost is not None
-        self._lost.end(LossReason.CLOSED, closing)
-        self._lost.alert()
-
-    def record_shutdown(self, seconds: float) -> None:
-        """Implement :class:`.HeldClaim`. A queue of keys counts no attempts.
-
-        :meta private:
-        """
-
-    def release_through(self, core: RecipeCore, seconds: float) -> None:
-        """Implement :class:`.HeldClaim`.
-
-        :meta private:
-        """
-        self._stop()
-        self._key.delete_through(core, seconds)
 
     @postponable
     def _leave_later(self) -> None:

@@ -1,12 +1,13 @@
 # Generated from client/aio/claim_key.py by client/regenerate.py: edit that file.
-"""The creation of a claim's key, and changes of its value."""
+"""The creation of a claim's key, changes of its value, and its part in a shutdown."""
 
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
 from ..arguments import Duration
 from ..error_handler.classification import AttemptError
-from ..errors import InvalidArgument, NotSent, Refused
+from ..errors import ClientClosed, InvalidArgument, NotSent, Refused
 from ..operations.kv import range_
 from ..operations.txn import commit_until_known
 from ..recipes.lock_queue import Joined, LockQueue, change, changed, leave
@@ -42,6 +43,8 @@ class ClaimKey(ReservedKey):
         self._unconfirmed: bytes | None = None
         """The value in a request to create the key that may still be applied."""
         self._hold = hold
+        self.on_stop: Callable[[ClientClosed | None], None] = lambda _: None
+        """Called when the holder must stop."""
 
     def reserve(self) -> None:
         """Reserve the key name. Raise InvalidArgument if an earlier claim still uses it."""
@@ -123,7 +126,15 @@ class ClaimKey(ReservedKey):
         if not self._hold.is_kept:
             super().end_on_close(seconds)
 
-    def delete_through(self, core: RecipeCore, seconds: float) -> None:
+    # The methods of HeldClaim
+
+    def tell_to_stop(self, closing: ClientClosed | None) -> None:
+        self.on_stop(closing)
+
+    def record_shutdown(self, seconds: float) -> None:
+        """Do nothing, because only jobs count attempts."""
+
+    def release_through(self, core: RecipeCore, seconds: float) -> None:
         """Delete the key with another core, after the client has closed."""
         if self.current is not None and not self.is_gone:
             self._delete_known(core, self.current, seconds)

@@ -10,6 +10,7 @@ import pytest
 from etcd_pinwheel import LossReason, NotSent, Unauthenticated
 from etcd_pinwheel.protos import rpcs
 from tests.support.client.interceptors import interceptor
+from tests.support.client.lost_claims import ends_with_loss
 from tests.support.faults.simulated import RECONNECT, simulated
 
 pytestmark = simulated(size=1)
@@ -53,11 +54,12 @@ async def test_a_stale_password_loses_the_lock_with_the_cause(
     cluster, connect, login, latency, ttl
 ):
     root = await log_in_as_root(connect)
-    async with connect(username="app", **login).lock("door", ttl=ttl) as lock:
-        cluster.delay(cluster.app, cluster.leader(), latency)
-        await root.auth.set_password("app", "new")
-        assert await lock.lost.wait(ttl + 0.1)
-        assert (lock.lost.reason, type(lock.lost.cause)) == (LossReason.DENIED, Unauthenticated)
+    with ends_with_loss("denied"):
+        async with connect(username="app", **login).lock("door", ttl=ttl) as lock:
+            cluster.delay(cluster.app, cluster.leader(), latency)
+            await root.auth.set_password("app", "new")
+            assert await lock.lost.wait(ttl + 0.1)
+    assert (lock.lost.reason, type(lock.lost.cause)) == (LossReason.DENIED, Unauthenticated)
 
 
 async def rotated_client(connect, provider, **settings):
