@@ -248,7 +248,8 @@ class Reader:
         names = names_of(kind.__init__.__module__).within(*kind.__mro__)
         for parameter in signature_of(kind).parameters.values():
             kind_of_argument = evaluate(parameter.annotation, names)
-            if parameter.name[0] == "_" or self._is_private(kind_of_argument):
+            is_required = parameter.default is parameter.empty
+            if (parameter.name[0] == "_" and is_required) or self._is_private(kind_of_argument):
                 return ""
         return self._spelling.signature(kind, names)
 
