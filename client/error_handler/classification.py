@@ -4,7 +4,7 @@ The :class:`Cause` follows from the status code, the message, and whether the cl
 server produced it. It is the same for every balancing policy.
 
 A proxy chooses its own response when etcd's is lost, so that response does not prove that a write
-was not forwarded. The exceptions are deliberate rejections: of credentials, a size or an argument.
+was not forwarded. The exceptions are deliberate rejections: of a size, or with a gRPC status.
 """
 
 import re
@@ -127,9 +127,8 @@ REFUSED_STREAM_TEXT: Final = f"{_RESET}7"
 """gRPC core's message, which the built-in transport uses too."""
 
 _HTTP_STATUS: Final = re.compile(r"http2 header with status: (\d{3})")
-_UNAUTHORIZED: Final = 401
-_FORBIDDEN: Final = 403
-"""nginx also sends it in place of a 502, if it may not read its error page."""
+_DENIED: Final = (401, 403)
+"""nginx also sends them in place of a 502, if its error page needs a login or is unreadable."""
 _NO_SUCH_PAGE: Final = (404, 405, 415)
 """The responses of web servers to a request for an unknown page. nginx also sends them in place of
 a 502, if it cannot serve its error page."""
@@ -274,10 +273,8 @@ def classify(
     elif code is Code.UNAVAILABLE:
         was_unread = failed.delivery is None and _was_not_read(failed.text)
         cause = Cause.NOT_SENT if was_unread else Cause.BROKEN
-    elif _is_missing_page(failed) or http_status(failed.text) == _FORBIDDEN:
+    elif _is_missing_page(failed) or http_status(failed.text) in _DENIED:
         cause = Cause.UNKNOWN_ERROR if is_write else Cause.REFUSED
-    elif http_status(failed.text) == _UNAUTHORIZED:
-        cause = Cause.REFUSED
     elif _unwrapped(failed.text).startswith(_RESET):  # grpc derives the code from a reset stream
         cause = _CAUSE_OF_CODE.get(code, Cause.UNKNOWN_ERROR)
     else:
@@ -453,6 +450,7 @@ ASK_DOCTOR: Final = "'pinwheel doctor' shows whether the cluster has a quorum"
 RAISE_PROXY_LIMIT: Final = (
     "the request exceeds a proxy's size limit; raise it, such as nginx's client_max_body_size"
 )
+CHECK_PROXY_RULES: Final = "a proxy denied the request; check its access rules and credentials"
 
 
 def advice(failure: AttemptError, *, is_write: bool) -> str:
@@ -463,4 +461,6 @@ def advice(failure: AttemptError, *, is_write: bool) -> str:
         parts.append(ASK_DOCTOR)
     if http_status(failure.text) == _TOO_LARGE:
         parts.append(RAISE_PROXY_LIMIT)
+    if http_status(failure.text) in _DENIED:
+        parts.append(CHECK_PROXY_RULES)
     return "; ".join(parts)

@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import AsyncClient, CallError, Client, NotSent, OutcomeUnknown, Refused, TimedOut
+from etcd_pinwheel import AsyncClient, CallError, Client, NotSent, OutcomeUnknown, TimedOut
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.error_handler.classification import (
     AttemptError,
@@ -291,11 +291,11 @@ def test_unusual_but_valid_responses_succeed(case: str, serve: Any, connect: Con
 
 
 @pytest.mark.parametrize("status", ["401", "403", "404", "405", "415"])
-def test_only_status_401_proves_that_a_write_was_rejected(
+def test_no_error_page_proves_that_a_write_was_rejected(
     status: str, serve: Any, connect: Connect
 ) -> None:
     server = serve(Script((headers((":status", status), ended=True),)))
-    with pytest.raises(Refused if status == "401" else OutcomeUnknown):
+    with pytest.raises(OutcomeUnknown):
         connect([server.endpoint], **PATIENT).put("k", "v", timeout=WAIT_SECONDS)
 
 

@@ -15,12 +15,19 @@ def proxy(cluster):
     return cluster.grpc_balancer()
 
 
-@pytest.mark.parametrize("status", [403, 404, 405, 415])
+@pytest.mark.parametrize("status", [401, 403, 404, 405, 415])
 async def test_a_forwarded_write_is_not_reported_as_rejected(etcd, connect, proxy, status):
     proxy.error_status_after_forwarding = status
     with pytest.raises(OutcomeUnknown, match=f"{status}.*may have been applied"):
         await connect(proxy.endpoint).put("once", "v")
     assert (await etcd.get("once")).version == 1
+
+
+@pytest.mark.parametrize("status", [401, 403])
+async def test_a_denied_write_names_the_proxy(connect, proxy, status):
+    proxy.error_status = status
+    with pytest.raises(OutcomeUnknown, match="a proxy denied the request"):
+        await connect(proxy.endpoint).put("k", "v")
 
 
 async def test_a_write_says_that_the_address_may_be_wrong(connect, proxy):

@@ -268,11 +268,10 @@ async def test_safe_calls_outlast_lost_responses(connect, proxy, policy, how):
     assert (await client.get("once")).version == 2
 
 
-@pytest.mark.parametrize(("status", "error"), [(401, NotEtcd), (413, RequestTooLarge)])
-async def test_a_deliberate_rejection_keeps_its_error(connect, proxy, status, error):
+async def test_a_size_limit_keeps_its_error(connect, proxy):
     client = await warm(connect(proxy.endpoint))
-    proxy.error_status = status
-    with pytest.raises(error, match=str(status)):
+    proxy.error_status = 413
+    with pytest.raises(RequestTooLarge, match="413"):
         await client.put("k", "v")
 
 
