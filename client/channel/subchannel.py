@@ -118,6 +118,8 @@ class Subchannel:
         self.callables = Callables(self)
         self.member_id = 0
         """The member that responded last, or 0."""
+        self.is_emulation = False
+        """Whether the last read or write was served by another server, such as kine. No lock."""
         self.predecessor: Subchannel | None = None
         """The connection that this one replaces, until the pool has decided about its streams."""
         self.in_flight = 0

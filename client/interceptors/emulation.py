@@ -4,14 +4,14 @@ kine implements a put of an existing key as a read and a conditional update, and
 condition held (``Put`` in its pkg/server/put.go). The update is lost if another write comes first.
 In 0.16.2, it is lost whenever the key was not the last one written.
 
-kine also takes any transaction of a certain shape for Kubernetes' compare-and-swap, and ignores the
-fields in which they differ (``isUpdate`` in pkg/server/update.go).
-
-Both checks start from the response, because a client may not know its server before the first call.
+kine also takes any transaction of a certain shape for one that Kubernetes sends, and ignores the
+fields in which they differ (``Txn`` in pkg/server/limited.go). So only the transactions that it
+implements exactly may write. The others are not sent to a connection that has shown its kind, and
+fail after their response if they were its first request.
 """
 
 import math
-from typing import Any
+from typing import Any, Final
 
 from google.protobuf.message import Message
 
@@ -19,6 +19,7 @@ from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.etcdserverpb import (
     Compare,
+    DeleteRangeRequest,
     PutRequest,
     PutResponse,
     RangeRequest,
@@ -30,10 +31,20 @@ from ...protos.etcdserverpb import (
 from ...protos.mvccpb import KeyValue
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, KV_TXN
+from ..error_handler.request_kinds import reads_only
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import status_text
 from ..runtime.flow import AttemptFailed, Flow, Send
 from .call import Call
+
+_USE_ONE_KEY: Final = "use compare_and_swap, which compares and writes one key"
+
+
+def reject_if_misread(request: TxnRequest) -> None:
+    """Raise AttemptFailed for a transaction that must not be sent to a server other than etcd."""
+    if _may_be_misread(request):
+        text = f"the server is not etcd, and may misread this transaction; {_USE_ONE_KEY}"
+        raise AttemptFailed(Code.INVALID_ARGUMENT, text, Delivery.ANSWERED)  # like kine's own
 
 
 def confirm_write(call: Call, response: Any) -> Flow[Any]:
@@ -41,12 +52,13 @@ def confirm_write(call: Call, response: Any) -> Flow[Any]:
 
     Raises AttemptFailed if the write was not applied, or if that cannot be determined.
     """
-    if not response.header.revision:  # kine always reports one
-        return response
     if call.rpc is not KV_TXN:
         return (yield from _confirm_put(call, response))
-    if feature := _ignored_feature(call.request):
-        text = f"the server is not etcd, and may have ignored {feature}; use compare_and_swap"
+    if _may_be_misread(call.request):
+        text = (
+            "the server is not etcd, and may have misread the transaction and written the compared"
+            f" key instead, or only part of a range; {_USE_ONE_KEY}"
+        )
         raise AttemptFailed(Code.UNKNOWN, text, Delivery.UNKNOWN)
     return response
 
@@ -100,22 +112,23 @@ def _entry(key: bytes, *reads: RangeResponse) -> KeyValue:
     return next((each for read in reads for each in read.kvs if each.key == key), KeyValue())
 
 
-def _ignored_feature(request: TxnRequest) -> str:
-    """Name a part of a transaction that kine would accept and ignore, or return an empty string."""
+def _may_be_misread(request: TxnRequest) -> bool:
+    """Return whether a transaction writes, and is not a create, update or delete of Kubernetes."""
+    if reads_only(request):  # kine rejects these itself
+        return False
     if len(request.compare) != 1 or len(request.success) != 1:
-        return ""
-    (compare,), (op,) = request.compare, request.success
-    is_put, is_delete = op.HasField("request_put"), op.HasField("request_delete_range")
-    if (compare.target, compare.result) != (Compare.MOD, Compare.EQUAL):
-        return ""
-    if not (is_put or is_delete):
-        return ""
-    if compare.key != (op.request_put if is_put else op.request_delete_range).key:
-        return "that the transaction compares one key and writes another"
-    if compare.range_end or op.request_delete_range.range_end:
-        return "the end of the transaction's range"
-    if op.request_put.ignore_value or op.request_put.ignore_lease:
-        return "the transaction's ignore_value or ignore_lease"
-    if any(not each.HasField("request_range") for each in request.failure):
-        return "the write in the transaction's else branch"
-    return ""
+        return True
+    (compare,), (write,), otherwise = request.compare, request.success, list(request.failure)
+    key, revision = compare.key, compare.mod_revision
+    if (compare.target, compare.result, compare.range_end) != (Compare.MOD, Compare.EQUAL, b""):
+        return True
+    reads_the_key = otherwise == [RequestOp(request_range=RangeRequest(key=key))]
+    if write.HasField("request_put"):
+        put = write.request_put
+        is_plain = put == PutRequest(key=key, value=put.value, lease=put.lease)
+        is_create = revision == 0 and not otherwise
+        return not (is_plain and (is_create or reads_the_key))
+    delete = write.request_delete_range
+    is_plain = delete == DeleteRangeRequest(key=key, prev_kv=delete.prev_kv)
+    # kine takes revision 0 for a delete without a condition
+    return not (is_plain and revision != 0 and reads_the_key)

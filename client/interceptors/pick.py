@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from ...balancers.api import DoneInfo, Failure, PickInfo, ProposalDropped, RequestKind
 from ...protos.errors import PROPOSAL_DROPPED, Code
-from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE, KV_PUT, KV_TXN
+from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE, KV_PUT, KV_RANGE, KV_TXN
 from ..channel.targets import reach
 from ..error_handler.request_kinds import pick_info_of
 from ..error_handler.size_limits import check_size_limit
@@ -14,7 +14,7 @@ from ..metadata import override
 from ..runtime.flow import REQUIRE_LEADER, AttemptCancelled, AttemptFailed, Flow, Send
 from .api import Interceptor, Proceed
 from .call import Call
-from .emulation import confirm_write
+from .emulation import confirm_write, reject_if_misread
 from .tracker import AttemptTracker, raise_for_write
 from .waiting import wait_for_endpoint
 
@@ -27,16 +27,22 @@ class NoOtherEndpoint(Exception):
 
 def send(call: Call) -> Flow[Any]:
     """Send one attempt. The runtime passes the :class:`.Send` step to the transport."""
+    subchannel, rpc = call.subchannel, call.rpc
+    if rpc is KV_TXN and subchannel.is_emulation:
+        reject_if_misread(call.request)
     metadata, timeout = call.headers or None, call.attempt_timeout
-    step = Send(call.subchannel, call.rpc, call.request, timeout, metadata, call.overdue_after)
+    step = Send(subchannel, rpc, call.request, timeout, metadata, call.overdue_after)
     try:
         response = yield step
     except AttemptFailed as failed:
         yield from check_size_limit(step, failed, call.time_left)
         raise
-    # Only etcd reports a cluster ID
-    if (call.rpc is KV_PUT or call.rpc is KV_TXN) and not response.header.cluster_id:
-        return (yield from confirm_write(call, response))
+    if rpc is KV_RANGE or rpc is KV_PUT or rpc is KV_TXN:
+        # Only etcd reports a cluster ID, and kine always reports a revision
+        header = response.header
+        is_emulation = subchannel.is_emulation = not header.cluster_id and header.revision != 0
+        if is_emulation and rpc is not KV_RANGE:
+            return (yield from confirm_write(call, response))
     return response
 
 

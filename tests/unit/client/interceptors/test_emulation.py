@@ -127,19 +127,50 @@ def test_a_put_that_cannot_be_confirmed_has_an_unknown_outcome(kine, etcd):
     assert kine.received == ["put", "range"]
 
 
+PUT, GET = {"request_put": {"key": b"k"}}, {"request_range": {"key": b"k"}}
+DELETE = {"request_delete_range": {"key": b"k"}}
+
+
+def guarded(success, *failure, revision=1):
+    unchanged = pb.Compare(key=b"k", target=pb.Compare.MOD, mod_revision=revision)
+    return pb.TxnRequest(compare=[unchanged], success=[success], failure=failure)
+
+
 @pytest.mark.parametrize(
-    "branches",
+    "request_",
     [
-        {"success": [{"request_put": {"key": b"other"}}]},
-        {"success": [{"request_put": {"key": b"k", "ignore_value": True}}]},
-        {"success": [{"request_delete_range": {"key": b"k", "range_end": b"l"}}]},
-        {"success": [{"request_put": {"key": b"k"}}], "failure": [{"request_put": {"key": b"k"}}]},
+        guarded({"request_put": {"key": b"other"}}, GET),
+        guarded({"request_put": {"key": b"k", "ignore_value": True}}, GET),
+        guarded({"request_put": {"key": b"k", "prev_kv": True}}, GET),
+        guarded({"request_delete_range": {"key": b"k", "range_end": b"l"}}, GET),
+        guarded(PUT, PUT),
+        guarded(PUT, {"request_range": {"key": b"other"}}),
+        guarded(DELETE, GET, revision=0),
+        pb.TxnRequest(success=[GET, {"request_delete_range": {"key": b"other"}}]),
     ],
 )
-def test_a_misread_transaction_is_no_success(etcd, branches):
-    unchanged = pb.Compare(key=b"k", target=pb.Compare.MOD, mod_revision=1)
-    with pytest.raises(OutcomeUnknown, match="may have ignored"):
-        etcd.call(KV_TXN, pb.TxnRequest(compare=[unchanged], **branches))
+def test_a_misread_transaction_is_no_success_and_is_sent_only_once(kine, etcd, request_):
+    with pytest.raises(OutcomeUnknown, match="written the compared key instead"):
+        etcd.call(KV_TXN, request_)
+    kine.received.clear()
+    with pytest.raises(Refused, match="may misread"):
+        etcd.call(KV_TXN, request_)
+    assert kine.received == []
+
+
+def test_the_last_read_shows_whether_a_transaction_may_be_sent(kine, etcd):
+    etcd.get("k")
+    with pytest.raises(Refused, match="may misread"):
+        etcd.call(KV_TXN, guarded(PUT, PUT))
+    kine.cluster_id = 7
+    etcd.get("k")
+    assert etcd.call(KV_TXN, guarded(PUT, PUT)).succeeded
+
+
+def test_the_transactions_of_kubernetes_are_sent(kine, etcd):
+    for request in guarded(PUT, revision=0), guarded(PUT, GET), guarded(DELETE, GET):
+        etcd.call(KV_TXN, request)
+    assert kine.received == ["txn"] * 3
 
 
 def test_a_compare_and_swap_needs_no_confirmation(kine, etcd):
