@@ -4,12 +4,14 @@ Only the leader renews leases, and they keep expiring while it is blocked. A lon
 the leader therefore costs healthy clients their locks and registrations.
 """
 
+from collections.abc import Sequence
 from typing import Final
 
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ...protos.errors import NOT_LEADER, Code
 from ..channel.targets import member_urls
+from ..endpoints import configured_url
 from ..errors import CallError, OutcomeUnknown, Refused
 from ..interceptors.caller import Caller
 from ..runtime.flow import Flow
@@ -19,28 +21,28 @@ CANDIDATE_SECONDS: Final = 5.0
 
 etcd aborts a transfer after one election timeout, but keeps the request open until its deadline.
 """
+STATUS_SAMPLES: Final = 8
+"""The number of responses that must name the same member. A proxy may pick members at random."""
 
 
 def step_down(caller: Caller, endpoint: str, deadline: float) -> Flow[None]:
     """Transfer leadership away from a member, if it leads and is not the only voter.
 
     Raises:
-        Refused: No other voter took over.
+        Refused: No other voter took over, or the endpoint leads to several members.
     """
-    status = yield from caller.at(
-        endpoint, rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), caller.left(deadline)
-    )
+    status = yield from _status_of_one_member(caller, endpoint, deadline)
     if not is_leader(status):
         return
     listed = yield from caller.at(
         endpoint, rpcs.CLUSTER_MEMBER_LIST, pb.MemberListRequest(), caller.left(deadline)
     )
-    followers = [
-        each.ID for each in listed.members if status.leader != each.ID and not each.isLearner
-    ]
+    if not listed.header.cluster_id:  # grpc-proxy and kine list only themselves
+        return
+    followers = [each for each in listed.members if status.leader != each.ID and not each.isLearner]
     if not followers:
         return
-    for successor in (yield from _candidates(caller, followers, deadline)):
+    for successor in (yield from _candidates(caller, listed.members, followers, deadline)):
         if (yield from _transfer(caller, endpoint, successor, deadline)):
             return
     raise Refused(
@@ -57,26 +59,51 @@ def is_leader(status: pb.StatusResponse) -> bool:
     return status.leader != 0 and status.leader == status.header.member_id
 
 
-def _candidates(caller: Caller, followers: list[int], deadline: float) -> Flow[list[int]]:
+def _status_of_one_member(
+    caller: Caller, endpoint: str, deadline: float
+) -> Flow[pb.StatusResponse]:
+    """Return a member's status. Raises Refused if a proxy spreads the requests over members."""
+    member_ids = set()
+    for _ in range(STATUS_SAMPLES):
+        status = yield from caller.at(
+            endpoint, rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), caller.left(deadline)
+        )
+        member_ids.add(status.header.member_id)
+    if len(member_ids) > 1:
+        raise Refused(
+            "the endpoint is a proxy for several members, so the request could reach the leader;"
+            " connect to the member directly",
+            code=Code.FAILED_PRECONDITION,
+            rpc=rpcs.MAINTENANCE_DEFRAGMENT.path,
+            endpoint=endpoint,
+        )
+    return status
+
+
+def _candidates(
+    caller: Caller, members: Sequence[pb.Member], followers: list[pb.Member], deadline: float
+) -> Flow[list[int]]:
     """Return the IDs of the followers that may take over.
 
     Raft also hands over to a member that is still being defragmented, which could renew no lease
     either. A linearizable read proves that a member is not blocked and has applied its log.
     """
     read = pb.RangeRequest(key=b"\0", count_only=True)
-    may_be_blocked = False
+    failed_urls = set()
     for url in (yield from member_urls(caller.channel, caller.now() + _seconds(caller, deadline))):
         try:
             response = yield from caller.at(url, rpcs.KV_RANGE, read, _seconds(caller, deadline))
         except Refused:
             continue  # a learner
         except CallError:
-            may_be_blocked = True
+            failed_urls.add(configured_url(url))
             continue
-        if response.header.member_id in followers:
+        if any(response.header.member_id == each.ID for each in followers):
             return [response.header.member_id]
-    # A client of the leader alone cannot ask the followers, so it has to try them in turn
-    return [] if may_be_blocked else followers
+    if not failed_urls <= {url for each in members for url in each.clientURLs}:
+        return []  # an address that no member advertises could be that of any follower
+    # The client cannot ask the followers that it does not list, so it has to try them in turn
+    return [each.ID for each in followers if failed_urls.isdisjoint(each.clientURLs)]
 
 
 def _transfer(caller: Caller, endpoint: str, successor: int, deadline: float) -> Flow[bool]:

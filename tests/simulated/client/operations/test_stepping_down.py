@@ -2,10 +2,12 @@
 
 import pytest
 
-from etcd_pinwheel import Client, Refused
+from etcd_pinwheel import AsyncClient, Client, Refused
 from etcd_pinwheel.cli.program import run
 from etcd_pinwheel.compat import etcd3
+from etcd_pinwheel.protos.etcdserverpb import MemberListResponse
 from etcd_pinwheel.protos.rpcs import MAINTENANCE_DEFRAGMENT
+from etcd_pinwheel.server_stub.api.cluster import Cluster
 from etcd_pinwheel.server_stub.api.maintenance import Maintenance
 
 pytestmark = pytest.mark.etcd_simulation
@@ -47,6 +49,34 @@ def test_a_failed_follower_is_passed_over(cluster, led, fault, knows_followers):
         getattr(failed, fault)()
         etcd.maintenance.defragment(leader.endpoint)
     assert (led, cluster.leader()) == ([False], healthy)
+
+
+def test_an_unlisted_follower_takes_over_if_the_listed_one_is_down(cluster, led):
+    leader, dead, healthy = roles(cluster)
+    dead.kill()
+    with Client([leader.endpoint, dead.endpoint]) as etcd:
+        etcd.maintenance.defragment(leader.endpoint)
+    assert (led, cluster.leader()) == ([False], healthy)
+
+
+async def test_a_proxy_for_several_members_is_rejected(cluster, led):
+    proxy = cluster.grpc_balancer()
+    async with AsyncClient(proxy.endpoint) as etcd:
+        with pytest.raises(Refused, match="connect to the member directly"):
+            await etcd.maintenance.defragment(proxy.endpoint)
+    assert led == []
+
+
+@pytest.mark.etcd_simulation(size=1)
+def test_the_member_list_of_grpc_proxy_has_no_successor(cluster, etcd_client, led, monkeypatch):
+    async def list_the_proxy(self, request, call):
+        return MemberListResponse(members=[{"name": "proxy"}])
+
+    monkeypatch.setattr(Cluster, "MemberList", list_the_proxy)
+    cluster[0].restart()
+    cluster.wait_for_leader()
+    etcd_client.maintenance.defragment(cluster[0].endpoint)
+    assert led == [True]
 
 
 def test_followers_that_do_not_serve_the_client_do_not_take_over(cluster, etcd_client, led):
