@@ -3,6 +3,7 @@
 import os
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
+from functools import partial
 from typing import Final
 
 from ...protos.etcdserverpb import SnapshotRequest
@@ -56,6 +57,8 @@ async def verified_chunks(
 ) -> AsyncGenerator[bytes]:
     """Yield a snapshot's chunks, then raise if the snapshot is corrupt or stale."""
     freshness = FreshnessCheck()
+    if endpoint is not None and not allow_stale:
+        await core.execute(partial(freshness.find_cluster, timeout=timeout))
     prepare = None if allow_stale else freshness.prepare  # without the read, it requires nothing
     blobs = responses(
         core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive, prepare

@@ -8,8 +8,9 @@ unreachable endpoint reports nothing, and endpoints that lead to one member coun
 
 Rule 2: minority. Without a majority, the most reported ID is *provisional*, and a tie admits none.
 Its member list is read first. If that list cannot account for most endpoints, the cluster is
-*suspect*. It then serves only once the other endpoints have failed, and only until another ID has
-as many reports. A *blank* cluster, with one member and no history, never serves without a majority.
+*suspect*. It then serves once the other endpoints have failed, or at once if it has half of the
+votes, and only until another ID has as many reports. A *blank* cluster, with one member and no
+history, never serves without a majority.
 
 Rule 3: change. A majority overturns a provisional ID. It replaces a confirmed ID only if no
 endpoint still reports that one.
@@ -292,9 +293,13 @@ class ClusterGuard:
         elif not members.is_blank and (is_half or not is_pending):
             self._follow(found, Trust.SUSPECT)
         else:
+            url, _, address = ours[0].url.partition("#")
+            if address:  # one of a name's addresses, which keeps the scheme and thereby TLS
+                url = f"{url.partition('://')[0]}://{address}"
             self._suspicion = (
                 f"the member list of cluster {found:x} does not account for the endpoints that have"
-                " not responded, so it may be a wiped member; remove them or set cluster_id"
+                " not responded, so it may be a wiped member; if it is the right cluster, use"
+                f" {url} as the only endpoint, or set cluster_id={found:#x}"
             )
         return []
 

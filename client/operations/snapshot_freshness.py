@@ -12,9 +12,11 @@ partitioned member reject it, and its data must contain the revision of the read
 import re
 from typing import Final
 
+from ...balancers.api import Consistency
 from ...protos.errors import PERMISSION_DENIED, Code
-from ...protos.etcdserverpb import RangeRequest, RangeResponse
-from ...protos.rpcs import KV_RANGE, MAINTENANCE_SNAPSHOT
+from ...protos.etcdserverpb import RangeRequest, RangeResponse, TxnRequest
+from ...protos.rpcs import KV_RANGE, KV_TXN, MAINTENANCE_SNAPSHOT
+from ..arguments import Duration
 from ..channel.checks.requests import DEFAULT_KEY
 from ..channel.subchannel import Subchannel
 from ..errors import (
@@ -25,7 +27,9 @@ from ..errors import (
     StaleRead,
     TimedOut,
     Unavailable,
+    WrongCluster,
 )
+from ..interceptors.caller import Caller
 from ..metadata import override
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata, Send, Sleep
 
@@ -57,12 +61,27 @@ class FreshnessCheck:
         self._missing_revision = 0
         """The revision of the read until the data has shown it, and 0 afterward."""
         self._overlap = b""
+        self._cluster_id = 0
+        """The cluster that a named endpoint must belong to, or 0."""
+
+    def find_cluster(self, caller: Caller, timeout: Duration | None) -> Flow[None]:
+        """Learn the client's cluster, because a named endpoint bypasses the cluster ID check.
+
+        Raises:
+            WrongCluster: That check admits no endpoint.
+        """
+        if caller.channel.pool.checks_identity:
+            response = yield from caller.internal().invoke(
+                KV_TXN, TxnRequest(), timeout, need=Consistency.ANY_MEMBER
+            )
+            self._cluster_id = response.header.cluster_id
 
     def prepare(self, subchannel: Subchannel, metadata: Metadata, seconds: float) -> Flow[Metadata]:
         """Wait until a member is current, and return the stream's metadata.
 
         Raises:
             AttemptFailed: The member has no quorum, or is a learner.
+            WrongCluster: The member belongs to another cluster than the client.
         """
         self._is_unproven = True
         metadata = override(REQUIRE_LEADER, metadata)
@@ -75,6 +94,15 @@ class FreshnessCheck:
             # etcd checks permissions after the quorum, so leave the denial to the snapshot
             response = RangeResponse()
         self._is_unproven = False
+        found = response.header.cluster_id
+        if self._cluster_id and found not in (0, self._cluster_id):
+            raise WrongCluster(
+                f"the member belongs to cluster {found:x}, but the client uses"
+                f" {self._cluster_id:x}; to save it anyway, pass allow_stale=True",
+                code=Code.FAILED_PRECONDITION,
+                rpc=MAINTENANCE_SNAPSHOT.path,
+                endpoint=subchannel.endpoint.url,
+            )
         if response.header.revision > EMPTY_REVISION:
             self._missing_revision = response.header.revision
             yield Sleep(REPLICATION_SECONDS)

@@ -4,6 +4,7 @@
 import os
 from collections.abc import Iterator
 from contextlib import closing
+from functools import partial
 from typing import Final
 
 from ...protos.etcdserverpb import SnapshotRequest
@@ -57,6 +58,8 @@ def verified_chunks(
 ) -> Iterator[bytes]:
     """Yield a snapshot's chunks, then raise if the snapshot is corrupt or stale."""
     freshness = FreshnessCheck()
+    if endpoint is not None and not allow_stale:
+        core.execute(partial(freshness.find_cluster, timeout=timeout))
     prepare = None if allow_stale else freshness.prepare  # without the read, it requires nothing
     blobs = responses(
         core, MAINTENANCE_SNAPSHOT, SnapshotRequest(), endpoint, timeout, receiver.receive, prepare

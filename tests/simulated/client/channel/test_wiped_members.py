@@ -1,6 +1,8 @@
 """New clients that reach only one member, while the other addresses refuse connections."""
 
 import asyncio
+import re
+from functools import partial
 
 import pytest
 
@@ -25,7 +27,7 @@ async def test_a_wiped_member_does_not_grant_a_held_lock(cluster, etcd, connect,
     calls = new.lock("door").acquire(blocking=False), new.put("k", "v"), new.watch("k").open()
     for error in await asyncio.gather(*calls, return_exceptions=True):
         assert isinstance(error, WrongCluster)
-        assert "may be a wiped member; remove them or set cluster_id" in str(error)
+        assert "may be a wiped member" in str(error)
 
 
 async def test_a_blocked_client_uses_the_majority_once_it_returns(cluster, etcd, connect):
@@ -37,10 +39,25 @@ async def test_a_blocked_client_uses_the_majority_once_it_returns(cluster, etcd,
     assert (await reading).text == "100"
 
 
-async def test_a_pinned_id_admits_an_empty_cluster(cluster, connect):
+async def test_the_ways_out_that_the_error_names_work(cluster, connect):
     await only_a_wiped_member_runs(cluster)
-    header = (await connect(cluster[0].endpoint).range("k")).header
-    await connect(cluster_id=header.cluster_id).put("k", "v")
+    with pytest.raises(WrongCluster) as raised:
+        await connect().get("k")
+    advice = r"use (\S+) as the only endpoint, or set cluster_id=(0x\w+)"
+    endpoint, cluster_id = re.search(advice, raised.value.text).groups()
+    for client in (connect(endpoint), connect(cluster_id=int(cluster_id, 16))):
+        assert await client.get("k") is None
+
+
+@pytest.mark.parametrize("others_run", [False, True])
+async def test_a_snapshot_does_not_come_from_a_named_wiped_member(cluster, connect, others_run):
+    await only_a_wiped_member_runs(cluster)
+    if others_run:
+        await asyncio.gather(cluster[1].start(), cluster[2].start())
+    download = partial(connect().maintenance.snapshot_chunks, endpoint=cluster[0].endpoint)
+    with pytest.raises(WrongCluster):
+        await anext(download())
+    assert [chunk async for chunk in download(allow_stale=True)]
 
 
 @pytest.mark.parametrize("new_cluster_id", [False, True])
