@@ -3,7 +3,7 @@
 import os
 import subprocess
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -25,11 +25,9 @@ from ..exits import (
     ReaderGone,
     discard_output,
     error_message,
-    file_error_message,
 )
 from ..flags import INT64, VerbWithCommand
 from ..limits import check_size
-from ..output import stderr
 from ..output.go_json import plain
 from ..output.quoting import quoted
 from ..session import Session, with_session
@@ -81,7 +79,9 @@ def watch(
     raise Failure("the watch ended", WATCH_ENDED)
 
 
-def _start_in_background(session: Session, words: list[str]) -> ResponseWatch:
+def _start_in_background(
+    session: Session, words: list[str], on_error: Callable[[Exception], None]
+) -> ResponseWatch:
     """Start the watch that an interactive line describes, and follow it in a thread."""
     with click.Context(watch, info_name=watch.name, obj={}) as context:
         watch.parse_args(context, words)
@@ -94,12 +94,8 @@ def _start_in_background(session: Session, words: list[str]) -> ResponseWatch:
     def follow() -> None:
         try:
             _follow(session, changes, command)
-        except Failure as failure:
-            stderr.notice(str(failure))
-        except OSError as error:
-            stderr.notice(file_error_message(error))
-        except ReaderGone:
-            pass
+        except Exception as error:
+            on_error(error)
         finally:
             changes.close()  # otherwise it would buffer events that nothing reads
 

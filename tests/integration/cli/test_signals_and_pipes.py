@@ -128,6 +128,15 @@ def test_an_election(start):
             assert each.wait(30) == 0
 
 
+def test_a_failed_interactive_watch_exits_while_the_input_is_open(start, etcd):
+    etcd.put("a", "1")
+    with start("watch", "--interactive", stdin=subprocess.PIPE) as watches:
+        watches.stdin.write("watch a --rev=1 -- false\n")
+        watches.stdin.flush()
+        assert watches.wait(30) == 1
+        assert watches.stderr.read() == "Error: false exited with code 1\n"
+
+
 def test_interactive_watch(start, etcd):
     etcd.put("a", "1")
     with start("watch", "--interactive", stdin=subprocess.PIPE) as watches:

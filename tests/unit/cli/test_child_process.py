@@ -106,13 +106,20 @@ class Script(io.BufferedReader):
         return data
 
 
-def test_interactive_watches_report_their_commands(pinwheel, small_limit, monkeypatch, tmp_path):
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("--rev=1 -- large", "The watch ended at revision 2"),
+        ("--rev=3 -- ./missing", "missing: No such file or directory\n"),
+        ('--rev=3 -- "a\\x00"', "cannot contain a NUL byte\n"),
+    ],
+)
+def test_a_failed_watch_ends_the_session(pinwheel, small_limit, monkeypatch, arguments, message):
     pinwheel("put", "a", "x" * 100)
     pinwheel("put", "a", "small")
-    lines = f"watch a --rev=1 -- large\nwatch a --rev=3 -- '{tmp_path}/missing'\n"
-    lines += 'watch a --rev=3 -- "a\\x00"\n'
-    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(Script(io.BytesIO(lines.encode()))))
+    script = Script(io.BytesIO(f"watch a {arguments}\n".encode()))
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(script))
     ended = pinwheel("watch", "-i")
-    assert "The watch ended at revision 2" in ended.err
-    assert "missing: No such file or directory\n" in ended.err
-    assert "cannot contain a NUL byte\n" in ended.err
+    assert ended.code != 0
+    assert message in ended.err
+    assert "EOF" not in ended.err
