@@ -34,10 +34,15 @@ def judge(seen: Observations) -> Iterator[Finding]:
 
 def _leader(seen: Observations) -> Iterator[Finding]:
     if seen.read_error:
+        is_any_silent = any(each.is_silent for each in seen.endpoints)
+        is_any_down = is_any_silent or not all(map(seen.is_up, seen.members))
         yield problem(
             "No key can be read.",
             "A linearizable read failed: {reason}.",
-            "Start the members that are down.",
+            "Start the members that are down."
+            if is_any_down
+            else "Check the routes and access rules of any proxy in front of etcd, "
+            "and the members' logs.",
             reason=seen.read_error,
         )
     leaderless = tuple(name for name, has_leader in seen.leaders_seen.items() if not has_leader)

@@ -69,6 +69,8 @@ export default {
   'No key can be read.': '无法读取任何键。',
   'A linearizable read failed: {reason}.': '线性一致读失败：{reason}。',
   'Start the members that are down.': '请启动已宕机的成员。',
+  "Check the routes and access rules of any proxy in front of etcd, and the members' logs.":
+    '如果 etcd 前面有代理，请检查其路由和访问规则，并查看各成员的日志。',
   'There is no leader.': '集群没有领导者。',
   'The cluster has lost its quorum, or an election is in progress. Writes, linearizable reads and logins fail.':
     '集群已失去法定人数，或正在选举。写入、线性一致读和登录都会失败。',

@@ -305,6 +305,12 @@ def test_reads_that_fail():
     assert text.startswith("No key can be read. A linearizable read failed: etcdserver: r")
 
 
+def test_a_failed_read_blames_no_member_that_is_up():
+    _, text = only(seen(read_error="received http2 header with status: 403"))
+    assert "access rules of any proxy" in text
+    assert "Start the members" not in text
+
+
 def test_timeouts():
     assert "The timeout of 5 s is short. A read takes 700 ms" in only(seen(read_seconds=0.7))[1]
     far = seen(endpoint(1), endpoint(2), endpoint(3, connect_seconds=1.5))
