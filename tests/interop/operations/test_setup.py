@@ -230,6 +230,7 @@ def test_backup_and_restore(machines: Machines, tmp_path: Path) -> None:
     machines.serve({"a": block("etcd --name a")})
     with Client(machines.on("a", "10.0.0.1:2379"), timeout=SECONDS) as etcd:
         etcd.put("k", "saved")
+        machines.run(block("put backup-marker"))
         machines.run(block("etcdctl snapshot save"))
         lost = etcd.put("k", "lost")
     assert (expired.exists(), recent.exists()) == (False, True)
@@ -254,10 +255,19 @@ def test_backup_and_restore(machines: Machines, tmp_path: Path) -> None:
 def test_a_damaged_backup_replaces_no_older_one(machines: Machines, tmp_path: Path) -> None:
     expired = old_backup(tmp_path, 30)
     machines.serve({"a": block("etcd --name a")})
+    machines.run(block("put backup-marker"))
     damage = 'printf damage | dd of="$work/db" bs=1 seek=1000 conv=notrunc'
     script = block("etcdctl snapshot save").replace("etcdutl", f"{damage}\netcdutl")
     with pytest.raises(AssertionError, match="expected sha256"):
         machines.run(script)
+    assert list(expired.parent.iterdir()) == [expired]
+
+
+def test_a_wiped_member_replaces_no_backup(machines: Machines, tmp_path: Path) -> None:
+    expired = old_backup(tmp_path, 30)
+    machines.serve({"a": block("etcd --name a")})
+    with pytest.raises(AssertionError, match="cannot read backup-marker\n"):
+        machines.run(block("etcdctl snapshot save"))
     assert list(expired.parent.iterdir()) == [expired]
 
 
