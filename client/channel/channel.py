@@ -99,6 +99,8 @@ class Channel:
             self.login, dispatcher, history, budget, self._ready, metadata, has_certificate
         )
         self.guard = ClusterGuard(self.safeguards.verify_cluster, history, dispatcher.log)
+        self.sampled_version: str | None = None
+        """A member's etcd version, if a call has needed one that no check had found."""
         parts = dispatcher, self.checks, self.guard
         self.pool = Pool(
             self,

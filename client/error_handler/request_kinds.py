@@ -78,6 +78,10 @@ def consistency_of(rpc: Rpc[Any, Any], request: Any) -> Consistency:
     return Consistency.ANY_MEMBER if is_local else Consistency.QUORUM
 
 
+CRASHING_VERSIONS: Final = frozenset(f"3.5.{patch}" for patch in range(5))
+"""Even a timeout or a lost connection can crash these; see :func:`is_unsafe_to_cancel`."""
+
+
 def is_write(rpc: Rpc[Any, Any], request: Any) -> bool:
     """Return whether a request can change the cluster."""
     if rpc is rpcs.MAINTENANCE_ALARM:

@@ -21,7 +21,7 @@ from ...protos.etcdserverpb import RangeResponse, TxnRequest
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..channel.checks.health import find_version
 from ..error_handler.decision import Idempotency
-from ..error_handler.request_kinds import pick_info_of
+from ..error_handler.request_kinds import CRASHING_VERSIONS, pick_info_of
 from ..errors import (
     CallError,
     ConnectionLost,
@@ -50,8 +50,6 @@ SINGLY_SECONDS: Final = 60.0
 keys of a batch that timed out, of which one may be too large for the link. It also applies to all
 serializable gets after a learner, which serves no transactions, has rejected a batch."""
 MAX_SUSPECTS: Final = 1024
-_CRASHING_VERSIONS: Final = frozenset(f"3.5.{patch}" for patch in range(5))
-"""Even a timeout or a lost connection can crash these; see :func:`.is_unsafe_to_cancel`."""
 _SHARED_ERRORS: Final = (
     ConnectionLost,
     NoLeader,
@@ -185,7 +183,7 @@ class ReadBatchingInterceptor(Interceptor):
     def _on_version(self, url: str, version: str | None) -> None:
         if version is None:
             self._asked_for_version.discard(url)
-        elif version in _CRASHING_VERSIONS:
+        elif version in CRASHING_VERSIONS:
             self._max_gets = 1
 
     def _suspect(self, gets: list[Call]) -> None:

@@ -39,6 +39,7 @@ from .batching import MAX_BATCH_BYTES, MAX_TXN_OPS, Batch, BatchQueue, Item
 from .bulk_input import BulkInput
 from .bulk_window import MIN_WINDOW_BYTES, Flight, LeasePace, Window
 from .lease import to_ttl, write_on_new_lease
+from .plain_reads import needs_plain_reads, read_plainly
 
 Operation: TypeAlias = Callable[[Caller], Flow[TxnResponse]]
 Outcome: TypeAlias = TxnResponse | Exception
@@ -272,8 +273,10 @@ class GetMany(BulkOperation[GetManyResult]):
         return self._concurrency if self._revision else 1
 
     def _operation(self, batch: Batch) -> Operation:
+        # Plain reads pin the revision within the first batch already
+        is_existing_revision = self._revision or not self._requested_revision
         return partial(
-            _read_later_batch if self._revision and self._serializable else _read_batch,
+            _read_later_batch if is_existing_revision and self._serializable else _read_batch,
             keys=batch.values,
             revision=self._revision or self._requested_revision,
             serializable=self._serializable,
@@ -335,7 +338,12 @@ def _read_batch(
         read = add().request_range
         read.key, read.revision, read.serializable = key, revision, serializable
     need = Consistency.ANY_MEMBER if serializable else Consistency.QUORUM
-    return caller.invoke(KV_TXN, request, timeout, need=need, kind=Idempotency.IDEMPOTENT)
+    deadline = caller.deadline(timeout)
+    if (yield from needs_plain_reads(caller, deadline)):
+        reads = [op.request_range for op in request.success]
+        return (yield from read_plainly(caller, reads, need, deadline))
+    kind = Idempotency.IDEMPOTENT
+    return (yield from caller.invoke(KV_TXN, request, caller.left(deadline), need=need, kind=kind))
 
 
 def _read_later_batch(
