@@ -303,6 +303,7 @@ async def test_the_loser_of_a_race_is_canceled_unless_it_is_a_transaction(
         cancel(connection, call)
 
     etcd, sent = await batching(Stall(), balancer=RACING)
+    await etcd.get_many(KEYS[:1])  # the first one also asks for the version
     monkeypatch.setattr(ClientSide, "cancel", count_reset)
     view = etcd.with_options(metadata={"x-test": "stalls"})
     if kind == "batch":

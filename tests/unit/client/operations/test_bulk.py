@@ -57,6 +57,7 @@ class Model:
         self.compacted = 0
         self.limits = max_ops, max_bytes, max_receive_bytes
         self.harness = ClientHarness("round_robin", A, B)
+        self.harness.channel.sampled_version = "3.7.0"
         self.max_in_flight = 0
 
     @property
@@ -74,7 +75,7 @@ class Model:
             return rejection(table.TOO_MANY_OPS)
         if request.ByteSize() > max_bytes:
             return rejection(table.REQUEST_TOO_LARGE)
-        response, after = TxnResponse(), dict(self.snapshots[-1])
+        response, after = TxnResponse(header={"cluster_id": 1}), dict(self.snapshots[-1])
         for op in request.success:
             if key := op.request_put.key:
                 after[key] = op.request_put.value
