@@ -203,7 +203,8 @@ class AsyncMaintenance(ServiceBase[AsyncCore]):
                 one.
             progress: Callback that receives ``(received_bytes, remaining_bytes)`` after each chunk.
             allow_stale: Whether to accept a snapshot that may lack acknowledged writes, such as
-                that of a learner or of a member without a quorum.
+                that of a learner or of a member without a quorum. It also skips the cluster ID
+                check of ``endpoint``.
             timeout: Total timeout in seconds. With None, the download must start within the
                 client's ``timeout`` and then has no time limit.
 

@@ -53,9 +53,10 @@ def test_endpoint_selects_the_member(connect, server, second_server, tmp_path):
         assert etcd.maintenance.status(endpoint).header.member_id == member_id
         assert etcd.maintenance.hash(endpoint).header.member_id == member_id
         assert etcd.maintenance.hash_kv(endpoint).header.member_id == member_id
-        etcd.maintenance.snapshot(path, endpoint=endpoint)
+        etcd.maintenance.snapshot(path, endpoint=endpoint, allow_stale=True)
         assert marker in path.read_bytes()
-        assert marker in b"".join(etcd.maintenance.snapshot_chunks(endpoint=endpoint))
+        chunks = etcd.maintenance.snapshot_chunks(endpoint=endpoint, allow_stale=True)
+        assert marker in b"".join(chunks)
 
 
 @one_api
