@@ -4,7 +4,9 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 
+from ...base.ordered_set import OrderedSet
 from ..arguments import Duration, plain_function, wait_seconds
+from ..runtime.async_background import Background
 from ..runtime.async_waiting import Event, shielded
 from ..runtime.callbacks import call_all
 from ..streams.renewal import LossReason
@@ -78,7 +80,7 @@ class AsyncLossSignal:
 
         The callback is not called when the application itself ends the lease or lock by leaving the
         block, releasing, resigning, revoking or closing the client. The exception is a lock,
-        leadership or job that is still in use, whose callbacks :meth:`AsyncClient.close` calls.
+        leadership or job that is still in use, whose callbacks run when the client closes.
 
         The blocking client runs callbacks on a background thread and passes their exceptions to
         ``threading.excepthook``. The asyncio client runs them on the event loop and passes their
@@ -91,7 +93,9 @@ class AsyncLossSignal:
             InvalidArgument: ``callback`` is an async function. Start a task from a plain one.
         """
         self._callbacks.append(plain_function("callback", callback))
-        if self._is_notified:
+        if self._is_alerted:
+            self._call_back()
+        elif self._is_notified:
             self.notify()
 
     def remove_callback(self, callback: Callable[[LossReason], object]) -> None:
@@ -129,15 +133,23 @@ class AsyncLossSignal:
         self._is_notified = True
         if self.peek() in LOSS_CAUSES:
             call_all(self._followers, self.peek())
-        is_stopped = self._is_alerted and self.peek() is LossReason.CLOSED
-        if self._callbacks and (is_stopped or self.peek() in LOSS_CAUSES):
-            call_all(self._callbacks, self.reason)
+            self._call_back()
 
     def alert(self) -> None:
         """Run the callbacks although the application is closing, because they stop a holder.
 
         :meta private:
         """
-        self._is_alerted = True
-        if self._is_notified:
-            self.notify()
+
+        async def call_back() -> None:
+            self._call_back()
+
+        self._is_alerted = self.peek() is LossReason.CLOSED
+        if self._is_alerted and self._callbacks:
+            # Not on the closing thread, which may hold a mutex that a callback needs
+            with suppress(RuntimeError):  # no thread can start
+                Background(call_back, OrderedSet())
+
+    def _call_back(self) -> None:
+        if self._callbacks:
+            call_all(self._callbacks, self.reason)

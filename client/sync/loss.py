@@ -5,7 +5,9 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 
+from ...base.ordered_set import OrderedSet
 from ..arguments import Duration, plain_function, wait_seconds
+from ..runtime.background import Background
 from ..runtime.callbacks import call_all
 from ..runtime.waiting import Event, shielded
 from ..streams.renewal import LossReason
@@ -79,7 +81,7 @@ class LossSignal:
 
         The callback is not called when the application itself ends the lease or lock by leaving the
         block, releasing, resigning, revoking or closing the client. The exception is a lock,
-        leadership or job that is still in use, whose callbacks :meth:`Client.close` calls.
+        leadership or job that is still in use, whose callbacks run when the client closes.
 
         The blocking client runs callbacks on a background thread and passes their exceptions to
         ``threading.excepthook``. The asyncio client runs them on the event loop and passes their
@@ -92,7 +94,9 @@ class LossSignal:
             InvalidArgument: ``callback`` is an async function. Start a task from a plain one.
         """
         self._callbacks.append(plain_function("callback", callback))
-        if self._is_notified:
+        if self._is_alerted:
+            self._call_back()
+        elif self._is_notified:
             self.notify()
 
     def remove_callback(self, callback: Callable[[LossReason], object]) -> None:
@@ -130,18 +134,26 @@ class LossSignal:
         self._is_notified = True
         if self.peek() in LOSS_CAUSES:
             call_all(self._followers, self.peek())
-        is_stopped = self._is_alerted and self.peek() is LossReason.CLOSED
-        if self._callbacks and (is_stopped or self.peek() in LOSS_CAUSES):
-            call_all(self._callbacks, self.reason)
+            self._call_back()
 
     def alert(self) -> None:
         """Run the callbacks although the application is closing, because they stop a holder.
 
         :meta private:
         """
-        self._is_alerted = True
-        if self._is_notified:
-            self.notify()
+
+        def call_back() -> None:
+            self._call_back()
+
+        self._is_alerted = self.peek() is LossReason.CLOSED
+        if self._is_alerted and self._callbacks:
+            # Not on the closing thread, which may hold a mutex that a callback needs
+            with suppress(RuntimeError):  # no thread can start
+                Background(call_back, OrderedSet())
+
+    def _call_back(self) -> None:
+        if self._callbacks:
+            call_all(self._callbacks, self.reason)
 
 
 __generated__ = True  # for runtime/reentrancy.py

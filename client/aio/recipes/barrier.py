@@ -29,6 +29,10 @@ from ..sweeper import AsyncSweeper
 from .barrier_waiter import AsyncOpeningWaiter, AsyncRoundWaiter
 
 
+class AsyncBarrierHolds(dict[bytes, AsyncHold]):
+    """A client's barriers on leases, by full key. Closing must wait for their holders."""
+
+
 class AsyncBarrier:
     """A distributed barrier that blocks waiters while any client holds it.
 
@@ -41,8 +45,7 @@ class AsyncBarrier:
         self._kv = kv_of(core)
         self.name = to_bytes(name, "name")
         self._full_name = core.full_key(self.name)
-        self._use = AsyncHold(core)
-        """Keeps a closing client from revoking the lease on which this object holds the barrier."""
+        self._holds = core.shared.singleton(AsyncBarrierHolds, AsyncBarrierHolds)
 
     async def hold(self, *, lease: LeaseLike | None = None) -> bool:
         """Close the barrier. If this call is interrupted after closing it, it reopens the barrier.
@@ -78,10 +81,10 @@ class AsyncBarrier:
         try:
             await run_to_completion(close, also_on_signal=True)
             if revision and isinstance(lease, AsyncLease):
-                self._use.drop()
-                self._use = AsyncHold(self._core)
-                self._use.assign(running(), in_block=False)
-                self._use.begin(None, lease, is_shared=True)
+                await self._end_hold()  # another client may have released the barrier
+                hold = self._holds[self._full_name] = AsyncHold(self._core)
+                hold.assign(running(), in_block=False)
+                hold.begin(None, lease, is_shared=True)
         except BaseException:
             await self._undo_hold(revision)
             raise
@@ -93,7 +96,7 @@ class AsyncBarrier:
         if not revision:
             return
         core = self._core
-        self._use.drop()
+        await self._end_hold()
 
         async def undo(seconds: float | None = None) -> None:
             await core.run_operation(commit_until_known, leave(self.name, revision), seconds)
@@ -116,10 +119,17 @@ class AsyncBarrier:
             await self._kv.delete(self.name, retry="exactly_once")
             sweeper.note_release(self._full_name, revision)
 
+        # Taken first, because another thread or task may hold the barrier again at once
+        hold = self._holds.pop(self._full_name, None)
         try:
             await run_to_completion(open_barrier)
         finally:
-            await self._use.end()
+            if hold is not None:
+                await hold.end()
+
+    async def _end_hold(self) -> None:
+        if (hold := self._holds.pop(self._full_name, None)) is not None:
+            await hold.end()
 
     @shielded
     async def wait(self, *, timeout: Duration | None = None) -> None:

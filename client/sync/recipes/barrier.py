@@ -30,6 +30,10 @@ from ..sweeper import Sweeper
 from .barrier_waiter import OpeningWaiter, RoundWaiter
 
 
+class BarrierHolds(dict[bytes, Hold]):
+    """A client's barriers on leases, by full key. Closing must wait for their holders."""
+
+
 class Barrier:
     """A distributed barrier that blocks waiters while any client holds it.
 
@@ -42,8 +46,7 @@ class Barrier:
         self._kv = kv_of(core)
         self.name = to_bytes(name, "name")
         self._full_name = core.full_key(self.name)
-        self._use = Hold(core)
-        """Keeps a closing client from revoking the lease on which this object holds the barrier."""
+        self._holds = core.shared.singleton(BarrierHolds, BarrierHolds)
 
     def hold(self, *, lease: LeaseLike | None = None) -> bool:
         """Close the barrier. If this call is interrupted after closing it, it reopens the barrier.
@@ -79,10 +82,10 @@ class Barrier:
         try:
             run_to_completion(close, also_on_signal=True)
             if revision and isinstance(lease, Lease):
-                self._use.drop()
-                self._use = Hold(self._core)
-                self._use.assign(running(), in_block=False)
-                self._use.begin(None, lease, is_shared=True)
+                self._end_hold()  # another client may have released the barrier
+                hold = self._holds[self._full_name] = Hold(self._core)
+                hold.assign(running(), in_block=False)
+                hold.begin(None, lease, is_shared=True)
         except BaseException:
             self._undo_hold(revision)
             raise
@@ -94,7 +97,7 @@ class Barrier:
         if not revision:
             return
         core = self._core
-        self._use.drop()
+        self._end_hold()
 
         def undo(seconds: float | None = None) -> None:
             core.run_operation(commit_until_known, leave(self.name, revision), seconds)
@@ -117,10 +120,17 @@ class Barrier:
             self._kv.delete(self.name, retry="exactly_once")
             sweeper.note_release(self._full_name, revision)
 
+        # Taken first, because another thread or task may hold the barrier again at once
+        hold = self._holds.pop(self._full_name, None)
         try:
             run_to_completion(open_barrier)
         finally:
-            self._use.end()
+            if hold is not None:
+                hold.end()
+
+    def _end_hold(self) -> None:
+        if (hold := self._holds.pop(self._full_name, None)) is not None:
+            hold.end()
 
     @shielded
     def wait(self, *, timeout: Duration | None = None) -> None:

@@ -1,6 +1,7 @@
 """Closing a client never releases a lock, leadership or job while its holder is at work."""
 
 import asyncio
+import threading
 from contextlib import AsyncExitStack, suppress
 
 import pytest
@@ -278,3 +279,23 @@ async def test_a_barrier_on_a_lease_stays_closed_while_its_holder_works(etcd, di
     await direct.barrier("migration").wait(timeout=1 + PROMPT)
     assert ends
     await worker
+
+
+async def test_a_released_barrier_is_not_waited_for(etcd):
+    await etcd.barrier("migration").hold(lease=await etcd.lease(TTL).open())
+    await etcd.barrier("migration").release()
+    began = now()
+    await asyncio.create_task(etcd.close())
+    assert now() - began <= PROMPT
+
+
+def test_a_callback_does_not_run_on_the_closing_thread(etcd_cluster):
+    """A signal handler may have interrupted that thread while it held the callback's mutex."""
+    etcd, threads = Client(), []
+    with etcd.lock("door") as lock:
+        for _ in range(2):
+            lock.lost.add_callback(lambda _: threads.append(threading.current_thread()))
+        etcd.close()
+        etcd_cluster.sleep(1)
+    assert len(threads) == 2
+    assert threading.current_thread() not in threads
