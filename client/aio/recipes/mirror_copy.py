@@ -135,7 +135,10 @@ class AsyncMirrorCopy:
         if found is None and start_revision:
             reason = ""
         if found is None and not reason:
-            reason = stop_reason(self._route.dest_prefix, sorted(written.keys() - running))
+            tombstones = written.keys() - running
+            if tombstones and start_revision and not is_source:
+                tombstones -= await _inherited_keys(source, mirrors, start_revision)
+            reason = stop_reason(self._route.dest_prefix, sorted(tombstones))
         if reason and not overwrite:
             also = " and omit start_revision" if start_revision else ""
             raise MirrorConflict(
@@ -256,6 +259,11 @@ class AsyncMirrorCopy:
             await leases.revoke(probe)
 
     # Replication
+
+    @property
+    def checkpoint_revision(self) -> int:
+        """The destination revision at which this mirror last wrote its progress."""
+        return self._revision
 
     async def load(self) -> None:
         """Reload the progress, because a write that reported an error may have been applied.
@@ -425,6 +433,17 @@ async def read_progress_keys(kv: AsyncKV) -> tuple[Header, list[KeyValue]]:
     before = await kv.range(MIRRORS, records)
     after = await kv.range(prefix_end(records), prefix_end(MIRRORS), revision=before.revision)
     return before.header, [*before, *after]
+
+
+async def _inherited_keys(
+    source: AsyncKV, mirrors: list[KeyValue], start_revision: int
+) -> set[bytes]:
+    """Return which of the destination's progress keys came with a snapshot of the source."""
+    try:
+        _, originals = await read_progress_keys(source)
+    except PermissionDenied:
+        return set()
+    return {kv.key for kv in mirrors if kv.mod_revision < start_revision and kv in originals}
 
 
 async def look_at(source: AsyncKV, found: MirrorProgress | None, prefix: bytes) -> Source:

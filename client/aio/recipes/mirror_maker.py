@@ -325,9 +325,13 @@ class AsyncMirrorMaker:
 
         No value changes. The watch delivers every key that differs, with its lease.
         """
+        # A restored snapshot continues the source's revisions. Any other destination never had
+        # the keys that it lacks.
+        may_be_restored = self._copy.checkpoint_revision > self._position
+        snapshot_revision = self._position if may_be_restored else 0
 
         async def write(difference: PageDiff, here: Page, there: Page) -> None:
-            if writes := only_leases(difference, here, there, self._position):
+            if writes := only_leases(difference, here, there, snapshot_revision):
                 await self._write_page(writes)
             self._unrecorded_key = difference.next_key
 

@@ -11,6 +11,7 @@ from ...errors import (
     EtcdError,
     LeaseNotFound,
     MirrorConflict,
+    NoSpace,
     PermissionDenied,
     Refused,
     RequestTooLarge,
@@ -18,18 +19,17 @@ from ...errors import (
 from ...keys import KeyLike, text_of, to_bytes
 from ...operations.compare import mod_revision
 from ...operations.lease import ensure_granted
-from ...operations.txn import Op, Txn, get, put
+from ...operations.txn import Op, Txn, delete, get, put
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.leased_keys import UNKNOWN_TTL, LeasedKey, records_prefix
 from ...recipes.mirroring.progress import (
     TOMBSTONE,
     MirrorProgress,
     has_checkpoint,
-    has_tombstone,
     last_checkpoint,
     progress_key,
 )
-from ...results import PutResult, RangeResult, TxnResult
+from ...results import DeleteResult, PutResult, RangeResult, TxnResult
 from ...runtime import events
 from ..kv import AsyncKV
 from ..recipe_core import core_of
@@ -47,7 +47,7 @@ async def stop_mirror(
 ) -> MirrorProgress | None:
     """Implement :meth:`AsyncClient.stop_mirror`."""
     prefix = to_bytes(dest_prefix, "dest_prefix")
-    progress = await _leave_tombstone(kv, prefix, timeout)
+    progress = await _remove_checkpoint(kv, prefix, timeout)
     if progress is not None and progress.leased == 0:
         return progress
 
@@ -59,6 +59,9 @@ async def stop_mirror(
             needed = shown(core_of(kv).full_key(prefix))
             reason = f"grant readwrite on the prefix {needed}, and call stop_mirror() again"
             events.mirror_keys_stranded(text_of(prefix), expiry.remaining, reason)
+    except NoSpace:
+        reason = "the store is full. Clear the NOSPACE alarm, and call stop_mirror() again"
+        events.mirror_keys_stranded(text_of(prefix), expiry.remaining or None, reason)
     except EtcdError as error:
         error.add_note(
             "The mirror is stopped. Call stop_mirror() again so that leased keys expire."
@@ -82,16 +85,25 @@ async def stop_mirror(
     return replace(progress, stranded=expiry.remaining + len(unknown))
 
 
-async def _leave_tombstone(
+async def _remove_checkpoint(
     kv: AsyncKV, dest_prefix: bytes, timeout: Duration | None
 ) -> MirrorProgress | None:
     """Stop the mirror. Return its checkpoint, or the one that an unfinished call has saved."""
     key = progress_key(dest_prefix)
-    txn = Txn().when(has_checkpoint(key)).then(put(key, TOMBSTONE, prev_kv=True))
-    response = await kv.commit(txn.otherwise(get(key)), retry="exactly_once", timeout=timeout)
+
+    async def commit(op: Op) -> TxnResult:
+        txn = Txn().when(has_checkpoint(key)).then(op).otherwise(get(key))
+        return await kv.commit(txn, retry="exactly_once", timeout=timeout)
+
+    try:
+        response = await commit(put(key, TOMBSTONE, prev_kv=True))
+    except NoSpace:  # a full store rejects puts, but still accepts deletes
+        response = await commit(delete(key, prev_kv=True))
     (result,) = response.responses
     if isinstance(result, PutResult):
         found = result.prev_kv
+    elif isinstance(result, DeleteResult):
+        (found,) = result.prev_kvs
     else:
         assert isinstance(result, RangeResult)
         found = result[0] if result else None
@@ -132,7 +144,7 @@ class AsyncExpiry:
             await self._commit([put(self._key, TOMBSTONE + self._progress.to_bytes())])
         records = await self._read_records()
         self.remaining = len(records)
-        if records and self._progress is None:  # release 1.1 stops a mirror without a tombstone
+        if records and self._progress is None:  # release 1.1 and a full store leave no tombstone
             txn = Txn().when(mod_revision(self._key) == 0).then(put(self._key, TOMBSTONE))
             await self._kv.commit(txn, retry="at_least_once", timeout=self._seconds)
 
@@ -177,9 +189,9 @@ class AsyncExpiry:
                 self.without_ttl.append(each.key)
 
     async def _commit(self, ops: Sequence[Op | Txn]) -> TxnResult:
-        txn = Txn().when(has_tombstone(self._key)).then(*ops)
+        txn = Txn().when(has_checkpoint(self._key)).otherwise(*ops)
         response = await self._kv.commit(txn, retry="at_least_once", timeout=self._seconds)
-        if not response.succeeded:
+        if response.succeeded:
             raise MirrorConflict("a new mirror into this prefix has started during stop_mirror()")
         return response
 

@@ -172,12 +172,12 @@ def compare(source: Page, destination: Page, recorded: Container[bytes] = ()) ->
 
 
 def only_leases(
-    difference: PageDiff, source: Page, destination: Page, revision: int
+    difference: PageDiff, source: Page, destination: Page, snapshot_revision: int
 ) -> list[Write]:
-    """Return the writes that record a lease, for a copy that reflects a source revision.
+    """Return the writes that record a lease.
 
-    They change no value. But they bring back a key that the source had at ``revision``, because the
-    leases of a restored snapshot expire in the destination.
+    They change no value. But they bring back a key that the source had at ``snapshot_revision``
+    (0 without a snapshot), because the leases of a restored snapshot expire in the destination.
     """
     writes = []
     for each in difference.writes:
@@ -186,7 +186,7 @@ def only_leases(
         if (copy := destination.kvs.get(each.key)) is not None:
             is_current = copy.value == each.value
         else:
-            is_current = source.kvs[each.key].mod_revision <= revision
+            is_current = source.kvs[each.key].mod_revision <= snapshot_revision
         if is_current:
             writes.append(each)
     return writes

@@ -189,11 +189,6 @@ def has_checkpoint(key: bytes) -> Compare:
     return value_of(key) > b"{"  # a checkpoint is a JSON object, and TOMBSTONE sorts before it
 
 
-def has_tombstone(key: bytes) -> Compare:
-    """Return the condition that a progress key exists and is not a checkpoint."""
-    return value_of(key) < b"{"
-
-
 def last_checkpoint(value: bytes) -> MirrorProgress | None:
     """Parse the value of a progress key, which may be a tombstone that keeps a checkpoint."""
     return MirrorProgress.of(value.removeprefix(TOMBSTONE))

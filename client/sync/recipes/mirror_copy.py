@@ -136,7 +136,10 @@ class MirrorCopy:
         if found is None and start_revision:
             reason = ""
         if found is None and not reason:
-            reason = stop_reason(self._route.dest_prefix, sorted(written.keys() - running))
+            tombstones = written.keys() - running
+            if tombstones and start_revision and not is_source:
+                tombstones -= _inherited_keys(source, mirrors, start_revision)
+            reason = stop_reason(self._route.dest_prefix, sorted(tombstones))
         if reason and not overwrite:
             also = " and omit start_revision" if start_revision else ""
             raise MirrorConflict(
@@ -257,6 +260,11 @@ class MirrorCopy:
             leases.revoke(probe)
 
     # Replication
+
+    @property
+    def checkpoint_revision(self) -> int:
+        """The destination revision at which this mirror last wrote its progress."""
+        return self._revision
 
     def load(self) -> None:
         """Reload the progress, because a write that reported an error may have been applied.
@@ -426,6 +434,15 @@ def read_progress_keys(kv: KV) -> tuple[Header, list[KeyValue]]:
     before = kv.range(MIRRORS, records)
     after = kv.range(prefix_end(records), prefix_end(MIRRORS), revision=before.revision)
     return before.header, [*before, *after]
+
+
+def _inherited_keys(source: KV, mirrors: list[KeyValue], start_revision: int) -> set[bytes]:
+    """Return which of the destination's progress keys came with a snapshot of the source."""
+    try:
+        _, originals = read_progress_keys(source)
+    except PermissionDenied:
+        return set()
+    return {kv.key for kv in mirrors if kv.mod_revision < start_revision and kv in originals}
 
 
 def look_at(source: KV, found: MirrorProgress | None, prefix: bytes) -> Source:

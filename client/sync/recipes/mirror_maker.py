@@ -326,9 +326,13 @@ class MirrorMaker:
 
         No value changes. The watch delivers every key that differs, with its lease.
         """
+        # A restored snapshot continues the source's revisions. Any other destination never had
+        # the keys that it lacks.
+        may_be_restored = self._copy.checkpoint_revision > self._position
+        snapshot_revision = self._position if may_be_restored else 0
 
         def write(difference: PageDiff, here: Page, there: Page) -> None:
-            if writes := only_leases(difference, here, there, self._position):
+            if writes := only_leases(difference, here, there, snapshot_revision):
                 self._write_page(writes)
             self._unrecorded_key = difference.next_key
 

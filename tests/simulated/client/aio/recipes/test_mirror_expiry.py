@@ -7,6 +7,7 @@ import pytest
 
 from etcd_pinwheel import Interceptor, MirrorConflict, WaitTimedOut, put
 from etcd_pinwheel.client.aio.recipes.mirror_ttls import AsyncTtlReader
+from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
 from tests.support.faults.simulated import simulated, until
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
@@ -26,6 +27,14 @@ class Hook(Interceptor):
     def before(self, call):
         if call.rpc is self._rpc:
             self._function(call.request)
+
+
+async def start_standby(cluster, connect):
+    """Start a second, empty cluster, and return its client."""
+    member = cluster._new_member()
+    member._configure([member], "new")
+    await member.start()
+    return connect(member.endpoint)
 
 
 def mirror(source, destination, **options):
@@ -375,7 +384,63 @@ async def test_a_call_finishes_a_stop_by_an_older_release(etcd):
         await copy(etcd, etcd)
 
 
+@pytest.mark.parametrize("ttl", [TTL, None])
+async def test_a_mirror_into_a_full_store_is_stopped(cluster, etcd, logged, ttl):
+    await etcd.put("s/a", "v", ttl=ttl)
+    stranded = 1 if ttl else 0
+    async with mirror(etcd, etcd) as running:
+        await running.sync()
+        alarm = pb.AlarmRequest(action="ACTIVATE", memberID=cluster[0].id, alarm="NOSPACE")
+        await etcd.call(rpcs.MAINTENANCE_ALARM, alarm)
+        assert (await etcd.stop_mirror("d/")).stranded == stranded
+        assert await etcd.stop_mirror("d/") is None
+        await etcd.maintenance.disarm()
+        await etcd.put("s/late", "v")
+        with pytest.raises(MirrorConflict, match="stopped"):
+            await running.wait(TTL)
+    advice = "Clear the NOSPACE alarm, and call stop_mirror() again"
+    assert [advice in each["reason"] for each in warnings(logged)] == [True, True] * stranded
+
+    await etcd.stop_mirror("d/")
+    assert await ttls(etcd) == {"a": ttl or 0}
+    await asyncio.sleep(TTL + 1)
+    with pytest.raises(MirrorConflict, match="stop_mirror" if ttl else "already has 1 key"):
+        await copy(etcd, etcd)
+
+
 # Snapshots and chains
+
+
+async def test_a_destination_that_was_not_restored_gets_no_older_keys(cluster, etcd, connect):
+    standby = await start_standby(cluster, connect)
+    revision = (await etcd.put("s/old", "v", ttl=TTL)).revision
+    await etcd.put("s/new", "v")
+    await copy(etcd, standby, start_revision=revision + 1)
+    assert await leases(standby) == {"new": 0}
+
+
+async def test_only_a_tombstone_from_the_snapshot_is_ignored(cluster, etcd, connect):
+    standby = await start_standby(cluster, connect)
+
+    async def stop_earlier_mirror(site):
+        await site.put(f"{OWN}mirrors/d/", "stopped")
+        return (await site.put("d/a", "v")).revision
+
+    async def expect_conflict(source, start_revision):
+        with pytest.raises(MirrorConflict, match="stop_mirror"):
+            await copy(source, standby, start_revision=start_revision)
+
+    revision = await stop_earlier_mirror(standby)
+    await expect_conflict(etcd, revision + 1)  # the source does not have it
+    await expect_conflict(standby, revision + 1)  # a cluster is no snapshot of itself
+    assert await stop_earlier_mirror(etcd) == revision
+    await expect_conflict(etcd, revision - 1)  # it is newer than the snapshot
+
+    await etcd.put("s/b", "v")
+    await copy(etcd, standby, start_revision=revision + 1)
+    assert await leases(standby) == {"a": 0, "b": 0}
+    await standby.stop_mirror("d/")
+    await expect_conflict(etcd, revision + 1)
 
 
 @pytest.mark.parametrize("delay", [0, 2 * TTL])
