@@ -21,6 +21,7 @@ from random import Random
 from typing import Final
 
 from .job_bid import MAX_WIDTH
+from .job_overdue import Overdue
 
 MAX_QUEUES: Final = 1024
 """The number of queues for which a client remembers what it has learned."""
@@ -66,8 +67,8 @@ class Contention:
         self._arrival_revision = 0
         self.has_arrived = False
         """Whether this client has written the queue's arrival key."""
-        self.has_overdue = False
-        """Whether due jobs were waiting for their turn, which would void a bid that checks."""
+        self.overdue = Overdue()
+        """The due jobs that were waiting for their turn. They would void a bid that checks."""
         self._wins = 0
         self._latency_seconds = MAX_LATENCY_SECONDS
         """The time until other workers see a claim."""

@@ -26,6 +26,7 @@ the client or its clock.
 A retry keeps its ID, so it would overtake every newer job, and a few slow failures could occupy a
 worker forever. A delayed job therefore has a place: the ID that it would have got from a put at the
 time of its delay. Even if it is due, it stays under ``later/`` while a free job has a lower ID.
+It does not wait for a job of its priority that has been attempted, which may be returned forever.
 
 Times are in seconds since the epoch. Leases are poor timers, because etcd resets the TTL of every
 lease at each leader election. Only a job that is too large to move waits for a lease to expire.
@@ -67,8 +68,9 @@ def new_job_id(priority: int, revision: int) -> bytes:
     return b"%04x-%016x-%08x" % (number, revision, environment.current().random.getrandbits(32))
 
 
-def has_top_priority(job_id: bytes) -> bool:
-    return job_id.startswith(b"0000-")
+def last_place_of_priority(job_id: bytes) -> bytes:
+    """Return a place behind all jobs of this job's priority, and ahead of the next priority."""
+    return job_id.partition(b"-")[0] + b"-\xff"
 
 
 @dataclass(frozen=True, slots=True)

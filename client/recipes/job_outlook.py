@@ -7,7 +7,7 @@ from typing import Final
 
 from ..results import RangeResult
 from ..streams.watch import EventType, WatchBatch
-from .job_keys import FreeJob, JobKeys
+from .job_keys import FreeJob, JobKeys, last_place_of_priority
 
 MAX_DELAYED: Final = 64
 """The number of delayed jobs to keep track of."""
@@ -35,6 +35,8 @@ class Outlook:
         """The keys of the claimed jobs."""
         self._jobs = {kv.key: kv.mod_revision for kv in head if kv.key.startswith(jobs)}
         self._free = self._jobs.keys() - self._claimed
+        self._attempted = {kv.key for kv in head if kv.version > 1}
+        """The keys of the jobs that had been claimed before the reads."""
         self.has_more = head.more and len(self._jobs) == len(head)
         """Whether ``jobs/`` has more keys than were read."""
         self._delayed: dict[bytes, float] = {}
@@ -51,6 +53,13 @@ class Outlook:
         """Return the first free jobs, in order."""
         keys, start = heapq.nsmallest(limit, self._free), len(self._keys.jobs)
         return tuple(FreeJob(key[start:], self._jobs[key]) for key in keys)
+
+    def place_reached(self) -> bytes:
+        """Return the place up to which due jobs need not wait. There must be a free job."""
+        first = min(self._free)
+        job_id = first.removeprefix(self._keys.jobs)
+        # A job that is returned without a delay stays first, so the queue may never get past it
+        return last_place_of_priority(job_id) if first in self._attempted else job_id
 
     def ready(self, now: float) -> set[bytes]:
         """Return the keys of the free jobs, and of the delayed jobs that are due."""

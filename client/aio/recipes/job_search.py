@@ -3,7 +3,6 @@
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from itertools import groupby
 from typing import Final
 
 from ....base import environment
@@ -13,9 +12,10 @@ from ...keys import text_of
 from ...operations.txn import Txn, commit_until_known, delete, get, put
 from ...recipes.job_bid import Outcome, needs_fewer_jobs
 from ...recipes.job_contention import Contentions, Turn
-from ...recipes.job_keys import FreeJob, JobKeys, has_top_priority
+from ...recipes.job_keys import FreeJob, JobKeys
 from ...recipes.job_outlook import Outlook
-from ...results import KeyValue, RangeResult, TxnResult
+from ...recipes.job_overdue import Overdue
+from ...results import RangeResult, TxnResult
 from ...runtime import events
 from ...runtime.async_waiting import sleep
 from ...runtime.clock import monotonic
@@ -86,7 +86,7 @@ class AsyncJobSearch:
         losses = 0
         while True:
             outlook = await self._read()
-            if now is not None and (outlook.next_due <= now or self._contention.has_overdue):
+            if now is not None and (outlook.next_due <= now or self._contention.overdue.jobs):
                 has_moved = await self._admit_due(now, outlook)
                 now = None  # a stream of due jobs must not starve the worker
                 if has_moved:
@@ -145,26 +145,28 @@ class AsyncJobSearch:
         The others stay under ``later/``, because their old IDs would put them first.
         """
         start, end = self._keys.due_by(now)
-        if not outlook.has_free:
-            self._contention.has_overdue = False
-            await self._move(start, end)
-            return True
+        if outlook.has_free:
+            overdue = await self._read_overdue(start, end)
+            ranges, waiting = overdue.split(outlook.place_reached())
+        else:
+            ranges, waiting = [(start, end)], Overdue()
+        for key_range in ranges:
+            await self._move(*key_range)
+        self._contention.overdue = waiting
+        return bool(ranges)
 
-        (first_free,) = outlook.free(1)
-
-        def must_wait(job: KeyValue) -> bool:
-            return self._keys.place_of_delayed(job) > first_free.id
-
-        due = await self._kv.range(start, end, keys_only=True, limit=DUE_JOBS)
-        # Once a job of the top priority has to wait, no unread job can have a better priority
-        waiting = [self._keys.id_of_delayed(job) for job in due if must_wait(job)]
-        if due.more and not any(map(has_top_priority, waiting)):
-            due = await self._kv.range(start, end, keys_only=True)
-        self._contention.has_overdue = any(map(must_wait, due))
-        runs = [list(jobs) for waits, jobs in groupby(due, must_wait) if not waits]
-        for run in runs:
-            await self._move(run[0].key, run[-1].key + b"\0")
-        return bool(runs)
+    async def _read_overdue(self, start: bytes, end: bytes) -> Overdue:
+        """Return the jobs in the range of due jobs. Read only the keys that are new."""
+        known = self._contention.overdue
+        if known.jobs:
+            # A slow request or a slow clock can add a job to the part that has been read
+            present = await self._kv.count(start, known.end)
+            if 0 < present <= len(known.jobs):
+                if known.end >= end:
+                    return known
+                added = await self._kv.range(known.end, end, keys_only=True)
+                return known.extended(self._keys, added)
+        return Overdue().extended(self._keys, await self._kv.range(start, end, keys_only=True))
 
     async def _move(self, start: bytes, end: bytes) -> None:
         """Move all jobs in a range of ``later/`` to ``jobs/``."""

@@ -4,8 +4,9 @@ import pytest
 
 from etcd_pinwheel import AsyncJobQueue
 from etcd_pinwheel.client.aio.recipes.job_search import DUE_JOBS, FIRST_JOBS
+from etcd_pinwheel.client.recipes.job_keys import new_job_id
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
-from tests.support.client.queue_harness import QueueHarness
+from tests.support.client.queue_harness import KEYS, QueueHarness
 
 
 @pytest.fixture
@@ -60,18 +61,43 @@ def test_an_urgent_retry_overtakes_the_retries_that_wait(harness: QueueHarness) 
     assert run(harness, queue) == "urgent"
 
 
-def test_retries_that_wait_cost_one_bounded_read(harness: QueueHarness) -> None:
+def test_a_job_that_is_returned_at_once_does_not_starve_a_retry(harness: QueueHarness) -> None:
     queue = harness.queue(retry_delay=1)
-    put(harness, "bad", DUE_JOBS + 5)
-    put(harness, "good", FIRST_JOBS + 5)
-    for _ in range(DUE_JOBS + 5):
+    for value in "bad", "returned", "good":
+        put(harness, value)
+    run(harness, queue)
+    harness.do(harness.take(queue).nack(delay=0))
+    harness.wait(2)
+    assert harness.take(queue).text == "bad"
+
+
+@pytest.mark.parametrize("priority", [0, 5])
+def test_retries_that_wait_are_not_read_again(harness: QueueHarness, priority: int) -> None:
+    queue = harness.queue(retry_delay=1)
+    put(harness, "bad", DUE_JOBS + 5, priority)
+    put(harness, "good", FIRST_JOBS + 5, priority)
+    for _ in range(DUE_JOBS + 7):
         run(harness, queue)
     lease = harness.lease()
     harness.sent.clear()
     assert harness.take(queue, lease=lease).text == "good"
-    _, _, due, _ = harness.sent
-    assert isinstance(due, RangeRequest)
-    assert (due.limit, due.keys_only) == (DUE_JOBS, True)
+    _, _, known, added, _ = harness.sent
+    assert isinstance(known, RangeRequest)
+    assert isinstance(added, RangeRequest)
+    assert known.count_only
+    assert added.key == known.range_end
+
+
+def test_an_urgent_job_from_a_slow_clock_overtakes_the_retries_that_wait(
+    harness: QueueHarness,
+) -> None:
+    queue = harness.queue(retry_delay=1)
+    put(harness, "bad", priority=1)
+    put(harness, "good", 3, priority=1)
+    assert [run(harness, queue) for _ in range(3)] == ["bad", "good", "good"]
+    key = KEYS.key_of(new_job_id(0, 1), due=1)
+    harness.store.put(key, b"urgent")
+    assert harness.take(queue).text == "urgent"
 
 
 @pytest.mark.parametrize("retry_delay", [0, 30])
