@@ -4,12 +4,12 @@
 Feature                Here                        In ``aio`` and ``aio/recipes``
 =====================  ==========================  ================================================
 Locks, semaphores      lock_queue, claim_log       lock, claim, claim_key, reserved_key, sweeper,
-                                                   key_deletion
+                                                   key_deletion, hold
 Elections              lock_queue, election_state  election, leader_task, term
 Once per period        periods                     once
 Job queues             job_keys, job_rules,        job_queue, job_claim, job_search, job_dedup,
                        job_bid, job_outlook,       job_loss
-                       job_contention
+                       job_contention, job_overdue
 Barriers, parties      lock_queue, barrier_rounds  barrier, barrier_waiter, party
 Atomic updates         (operations/stm)            transaction, turns
 Watch caches           mirroring                   mirror, live_view
