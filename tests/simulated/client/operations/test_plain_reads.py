@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from etcd_pinwheel.client.operations.plain_reads import MAX_VERSION_SECONDS
 from etcd_pinwheel.protos.etcdserverpb import StatusResponse
 from etcd_pinwheel.server_stub.api import maintenance
 from etcd_pinwheel.server_stub.api.kv import KV
@@ -58,3 +59,15 @@ async def test_plain_reads_share_one_revision(version, etcd, connect, serializab
     reading = connect().get_many(KEYS, serializable=serializable)
     found, _ = await asyncio.gather(reading, overwrite())
     assert len({each.mod_revision for each in found.values()}) == 1
+
+
+async def test_a_version_that_cannot_be_read_delays_only_the_first_call(connect, etcd, monkeypatch):
+    async def hang(*_):
+        await asyncio.Event().wait()
+
+    await etcd.put("k", "v")
+    monkeypatch.setattr(maintenance.Maintenance, "Status", hang)
+    client = connect(etcd.config.endpoints[:1], balancer="round_robin")
+    for allowed_seconds in MAX_VERSION_SECONDS + 0.1, 0.1:
+        async with asyncio.timeout(allowed_seconds):
+            assert list(await client.get_many(["k", "none"])) == [b"k"]
