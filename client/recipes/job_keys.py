@@ -26,7 +26,7 @@ the client or its clock.
 A retry keeps its ID, so it would overtake every newer job, and a few slow failures could occupy a
 worker forever. A delayed job therefore has a place: the ID that it would have got from a put at the
 time of its delay. Even if it is due, it stays under ``later/`` while a free job has a lower ID.
-It does not wait for a job of its priority that has been attempted, which may be returned forever.
+A free job that has been attempted, and may be returned forever, counts from its last claim.
 
 Times are in seconds since the epoch. Leases are poor timers, because etcd resets the TTL of every
 lease at each leader election. Only a job that is too large to move waits for a lease to expire.
@@ -68,9 +68,9 @@ def new_job_id(priority: int, revision: int) -> bytes:
     return b"%04x-%016x-%08x" % (number, revision, environment.current().random.getrandbits(32))
 
 
-def last_place_of_priority(job_id: bytes) -> bytes:
-    """Return a place behind all jobs of this job's priority, and ahead of the next priority."""
-    return job_id.partition(b"-")[0] + b"-\xff"
+def place_at(job_id: bytes, revision: int) -> bytes:
+    """Return the place of a job that joins its priority at a revision. It compares with IDs."""
+    return b"%s-%016x" % (job_id.partition(b"-")[0], revision)
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,8 +220,7 @@ class JobKeys:
 
     def place_of_delayed(self, job: KeyValue) -> bytes:
         """Return a delayed job's place in the queue, which can be compared with IDs."""
-        priority = self.id_of_delayed(job).partition(b"-")[0]
-        return b"%s-%016x" % (priority, job.create_revision)
+        return place_at(self.id_of_delayed(job), job.create_revision)
 
     def pointer_of(self, dedup_key: bytes) -> bytes:
         return self.prefix + b"dedup/" + dedup_key

@@ -7,7 +7,7 @@ from typing import Final
 
 from ..results import RangeResult
 from ..streams.watch import EventType, WatchBatch
-from .job_keys import FreeJob, JobKeys, last_place_of_priority
+from .job_keys import FreeJob, JobKeys, place_at
 
 MAX_DELAYED: Final = 64
 """The number of delayed jobs to keep track of."""
@@ -58,8 +58,8 @@ class Outlook:
         """Return the place up to which due jobs need not wait. There must be a free job."""
         first = min(self._free)
         job_id = first.removeprefix(self._keys.jobs)
-        # A job that is returned without a delay stays first, so the queue may never get past it
-        return last_place_of_priority(job_id) if first in self._attempted else job_id
+        # A job that is returned without a delay stays first, so its place is its last claim
+        return place_at(job_id, self._jobs[first]) if first in self._attempted else job_id
 
     def ready(self, now: float) -> set[bytes]:
         """Return the keys of the free jobs, and of the delayed jobs that are due."""

@@ -5,12 +5,15 @@ remembers the keys that it has read, or else every take would have to read them 
 """
 
 from bisect import bisect_left
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import groupby
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from ..results import RangeResult
 from .job_keys import JobKeys
+
+REMEMBERED_SECONDS: Final = 1.0
+"""A slow request or a slow clock can add a job among the keys that have been read."""
 
 
 class _Job(NamedTuple):
@@ -32,6 +35,8 @@ class Overdue:
     end: bytes = b""
     """The end of the key range that has been read."""
     next_number: int = 0
+    expires_at: float = 0.0
+    """The monotonic time at which all keys must be read again."""
 
     def extended(self, keys: JobKeys, due: RangeResult) -> Overdue:
         """Add the jobs that were read from :attr:`end` on."""
@@ -40,7 +45,7 @@ class Overdue:
         numbered = enumerate(due, self.next_number)
         added = (_Job(keys.place_of_delayed(job), number, job.key) for number, job in numbered)
         jobs = tuple(sorted((*self.jobs, *added)))
-        return Overdue(jobs, due[-1].key + b"\0", self.next_number + len(due))
+        return Overdue(jobs, due[-1].key + b"\0", self.next_number + len(due), self.expires_at)
 
     def split(self, place: bytes) -> tuple[list[tuple[bytes, bytes]], Overdue]:
         """Return the key ranges of the jobs that come before a place, and the remaining jobs."""
@@ -51,4 +56,4 @@ class Overdue:
         for _, pairs in groupby(enumerate(ahead), lambda pair: pair[1].number - pair[0]):
             run = [job.key for _, job in pairs]
             ranges.append((run[0], run[-1] + b"\0"))
-        return ranges, Overdue(self.jobs[count:], self.end, self.next_number)
+        return ranges, replace(self, jobs=self.jobs[count:])

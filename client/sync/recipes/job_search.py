@@ -15,7 +15,7 @@ from ...recipes.job_bid import Outcome, needs_fewer_jobs
 from ...recipes.job_contention import Contentions, Turn
 from ...recipes.job_keys import FreeJob, JobKeys
 from ...recipes.job_outlook import Outlook
-from ...recipes.job_overdue import Overdue
+from ...recipes.job_overdue import REMEMBERED_SECONDS, Overdue
 from ...results import RangeResult, TxnResult
 from ...runtime import events
 from ...runtime.clock import monotonic
@@ -159,15 +159,11 @@ class JobSearch:
     def _read_overdue(self, start: bytes, end: bytes) -> Overdue:
         """Return the jobs in the range of due jobs. Read only the keys that are new."""
         known = self._contention.overdue
-        if known.jobs:
-            # A slow request or a slow clock can add a job to the part that has been read
-            present = self._kv.count(start, known.end)
-            if 0 < present <= len(known.jobs):
-                if known.end >= end:
-                    return known
-                added = self._kv.range(known.end, end, keys_only=True)
-                return known.extended(self._keys, added)
-        return Overdue().extended(self._keys, self._kv.range(start, end, keys_only=True))
+        if not known.jobs or monotonic() >= known.expires_at:
+            known = Overdue(end=start, expires_at=monotonic() + REMEMBERED_SECONDS)
+        if known.end >= end:
+            return known
+        return known.extended(self._keys, self._kv.range(known.end, end, keys_only=True))
 
     def _move(self, start: bytes, end: bytes) -> None:
         """Move all jobs in a range of ``later/`` to ``jobs/``."""

@@ -5,6 +5,7 @@ import pytest
 from etcd_pinwheel import AsyncJobQueue
 from etcd_pinwheel.client.aio.recipes.job_search import DUE_JOBS, FIRST_JOBS
 from etcd_pinwheel.client.recipes.job_keys import new_job_id
+from etcd_pinwheel.client.recipes.job_overdue import REMEMBERED_SECONDS
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
 from tests.support.client.queue_harness import KEYS, QueueHarness
 
@@ -71,6 +72,18 @@ def test_a_job_that_is_returned_at_once_does_not_starve_a_retry(harness: QueueHa
     assert harness.take(queue).text == "bad"
 
 
+def test_a_job_that_was_attempted_is_not_starved_by_retries(harness: QueueHarness) -> None:
+    queue = harness.queue(retry_delay=0.1)
+    for value in "bad", "bad", "good":
+        put(harness, value)
+    first, second, returned = (harness.take(queue) for _ in range(3))
+    harness.do(returned.nack(delay=0))
+    for job in first, second:
+        harness.do(job.nack())
+    harness.wait(1)
+    assert harness.take(queue).text == "good"
+
+
 @pytest.mark.parametrize("priority", [0, 5])
 def test_retries_that_wait_are_not_read_again(harness: QueueHarness, priority: int) -> None:
     queue = harness.queue(retry_delay=1)
@@ -79,13 +92,12 @@ def test_retries_that_wait_are_not_read_again(harness: QueueHarness, priority: i
     for _ in range(DUE_JOBS + 7):
         run(harness, queue)
     lease = harness.lease()
+    harness.wait(REMEMBERED_SECONDS)
+    harness.take(queue, lease=lease)
     harness.sent.clear()
     assert harness.take(queue, lease=lease).text == "good"
-    _, _, known, added, _ = harness.sent
-    assert isinstance(known, RangeRequest)
-    assert isinstance(added, RangeRequest)
-    assert known.count_only
-    assert added.key == known.range_end
+    reads = [each for each in harness.sent if isinstance(each, RangeRequest)]
+    assert all(read.key != KEYS.later for read in reads)
 
 
 def test_an_urgent_job_from_a_slow_clock_overtakes_the_retries_that_wait(
@@ -95,8 +107,8 @@ def test_an_urgent_job_from_a_slow_clock_overtakes_the_retries_that_wait(
     put(harness, "bad", priority=1)
     put(harness, "good", 3, priority=1)
     assert [run(harness, queue) for _ in range(3)] == ["bad", "good", "good"]
-    key = KEYS.key_of(new_job_id(0, 1), due=1)
-    harness.store.put(key, b"urgent")
+    harness.store.put(KEYS.key_of(new_job_id(0, 1), due=0), b"urgent")
+    harness.wait(REMEMBERED_SECONDS)
     assert harness.take(queue).text == "urgent"
 
 
