@@ -42,7 +42,7 @@ class ClaimKey(ReservedKey):
         self._sweeper = Sweeper.of(core) if is_shared else None
         self._unconfirmed: bytes | None = None
         """The value in a request to create the key that may still be applied."""
-        self._hold = hold
+        self._use = hold
         self.on_stop: Callable[[ClientClosed | None], None] = lambda _: None
         """Called when the holder must stop."""
 
@@ -123,7 +123,7 @@ class ClaimKey(ReservedKey):
 
     def end_on_close(self, seconds: float) -> None:
         """Delete the key as the client closes, unless its holder is still at work."""
-        if not self._hold.is_kept:
+        if not self._use.is_kept:
             super().end_on_close(seconds)
 
     # The methods of HeldClaim

@@ -17,6 +17,7 @@ from prometheus_client import CollectorRegistry
 from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.base.extras import install
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.client.lost_claims import ends_with_loss
 from tests.support.plugins.servers import QUICK
 from tests.support.waiting import eventually
 
@@ -105,7 +106,7 @@ def test_a_lost_lock_is_counted(
     server: LocalMember, connect: Connect, registry: CollectorRegistry
 ) -> None:
     etcd = connect([server.endpoint], metrics=registry)
-    with etcd.lock("door", ttl=30) as lock, etcd.lock("gate", ttl=30):
+    with ends_with_loss(), etcd.lock("door", ttl=30) as lock, etcd.lock("gate", ttl=30):
         assert value(registry, "leases") == 2
         eventually(lambda: value(registry, "streams", rpc="LeaseKeepAlive") == 1, WAIT_SECONDS)
         etcd.delete(lock.key)
