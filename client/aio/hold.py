@@ -1,4 +1,4 @@
-"""The time during which application code relies on a lock, leadership, job or double barrier.
+"""The time during which application code relies on a lock, leadership, job or barrier.
 
 Closing the client must not hand a claim to the next process while its holder is still at work::
 

@@ -1,5 +1,5 @@
 # Generated from client/aio/hold.py by client/regenerate.py: edit that file.
-"""The time during which application code relies on a lock, leadership, job or double barrier.
+"""The time during which application code relies on a lock, leadership, job or barrier.
 
 Closing the client must not hand a claim to the next process while its holder is still at work::
 
