@@ -14,6 +14,8 @@ from .job_keys import JobKeys
 
 REMEMBERED_SECONDS: Final = 1.0
 """A slow request or a slow clock can add a job among the keys that have been read."""
+REREAD_KEYS_PER_SECOND: Final = 100
+"""Limits that cost, so a longer backlog is remembered for longer."""
 
 
 class _Job(NamedTuple):
@@ -35,8 +37,13 @@ class Overdue:
     end: bytes = b""
     """The end of the key range that has been read."""
     next_number: int = 0
-    expires_at: float = 0.0
-    """The monotonic time at which all keys must be read again."""
+    read_at: float = 0.0
+    """The monotonic time at which all keys were last read."""
+
+    def is_current(self, now: float) -> bool:
+        """Return whether there are jobs, and it is enough to read the keys after :attr:`end`."""
+        seconds = max(REMEMBERED_SECONDS, len(self.jobs) / REREAD_KEYS_PER_SECOND)
+        return bool(self.jobs) and now < self.read_at + seconds
 
     def extended(self, keys: JobKeys, due: RangeResult) -> Overdue:
         """Add the jobs that were read from :attr:`end` on."""
@@ -45,7 +52,7 @@ class Overdue:
         numbered = enumerate(due, self.next_number)
         added = (_Job(keys.place_of_delayed(job), number, job.key) for number, job in numbered)
         jobs = tuple(sorted((*self.jobs, *added)))
-        return Overdue(jobs, due[-1].key + b"\0", self.next_number + len(due), self.expires_at)
+        return Overdue(jobs, due[-1].key + b"\0", self.next_number + len(due), self.read_at)
 
     def split(self, place: bytes) -> tuple[list[tuple[bytes, bytes]], Overdue]:
         """Return the key ranges of the jobs that come before a place, and the remaining jobs."""

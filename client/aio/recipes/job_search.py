@@ -14,7 +14,7 @@ from ...recipes.job_bid import Outcome, needs_fewer_jobs
 from ...recipes.job_contention import Contentions, Turn
 from ...recipes.job_keys import FreeJob, JobKeys
 from ...recipes.job_outlook import Outlook
-from ...recipes.job_overdue import REMEMBERED_SECONDS, Overdue
+from ...recipes.job_overdue import Overdue
 from ...results import RangeResult, TxnResult
 from ...runtime import events
 from ...runtime.async_waiting import sleep
@@ -158,8 +158,8 @@ class AsyncJobSearch:
     async def _read_overdue(self, start: bytes, end: bytes) -> Overdue:
         """Return the jobs in the range of due jobs. Read only the keys that are new."""
         known = self._contention.overdue
-        if not known.jobs or monotonic() >= known.expires_at:
-            known = Overdue(end=start, expires_at=monotonic() + REMEMBERED_SECONDS)
+        if not known.is_current(monotonic()):
+            known = Overdue(end=start, read_at=monotonic())
         if known.end >= end:
             return known
         return known.extended(self._keys, await self._kv.range(known.end, end, keys_only=True))

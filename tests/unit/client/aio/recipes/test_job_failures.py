@@ -5,7 +5,7 @@ import pytest
 from etcd_pinwheel import AsyncJobQueue
 from etcd_pinwheel.client.aio.recipes.job_search import DUE_JOBS, FIRST_JOBS
 from etcd_pinwheel.client.recipes.job_keys import new_job_id
-from etcd_pinwheel.client.recipes.job_overdue import REMEMBERED_SECONDS
+from etcd_pinwheel.client.recipes.job_overdue import REMEMBERED_SECONDS, REREAD_KEYS_PER_SECOND
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
 from tests.support.client.queue_harness import KEYS, QueueHarness
 
@@ -132,3 +132,17 @@ def test_the_message_of_a_cause_is_not_stored(harness: QueueHarness, is_grouped:
     harness.leave(harness.take(queue), error)
     stored = harness.take(queue.failed).last_error
     assert stored == "RuntimeError: no database; caused by ConnectionError"
+
+
+def test_a_long_backlog_is_read_again_less_often(harness: QueueHarness) -> None:
+    queue = harness.queue()
+    put(harness, "good", 3)
+    for _ in range(5 * REREAD_KEYS_PER_SECOND):
+        harness.store.put(KEYS.key_of(new_job_id(1, 1), due=0), b"overdue")
+    full_reads = []
+    for seconds in 0, 2, 4:
+        harness.wait(seconds)
+        harness.sent.clear()
+        assert harness.take(queue).text == "good"
+        full_reads.append(sum(getattr(each, "key", b"") == KEYS.later for each in harness.sent))
+    assert full_reads == [1, 0, 1]
