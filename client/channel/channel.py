@@ -463,6 +463,10 @@ class Channel:
         with self.dispatcher.lock:
             return HeldWrites(len(self._held), self._total_held)
 
+    def record_version(self, version: str | None) -> None:
+        """Set :attr:`sampled_version`."""
+        self.sampled_version = version
+
     def reasons(self) -> dict[str, str]:
         """Return the reason for each endpoint that cannot serve calls."""
         if not self.size and self.missing:

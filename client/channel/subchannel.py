@@ -127,6 +127,10 @@ class Subchannel:
         self.idle_since = inf
         self.registrations: set[StreamRegistration] = set()
 
+    def record_server(self, *, is_emulation: bool) -> None:
+        """Record which kind of server has served a read or a write."""
+        self.is_emulation = is_emulation
+
     def __repr__(self) -> str:
         return f"<Subchannel {self.url} {self.state.name}>"
 

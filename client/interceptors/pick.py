@@ -40,7 +40,9 @@ def send(call: Call) -> Flow[Any]:
     if rpc is KV_RANGE or rpc is KV_PUT or rpc is KV_TXN:
         # Only etcd reports a cluster ID, and kine always reports a revision
         header = response.header
-        is_emulation = subchannel.is_emulation = not header.cluster_id and header.revision != 0
+        is_emulation = not header.cluster_id and header.revision != 0
+        if is_emulation != subchannel.is_emulation:
+            subchannel.record_server(is_emulation=is_emulation)
         if is_emulation and rpc is not KV_RANGE:
             return (yield from confirm_write(call, response))
     return response

@@ -23,7 +23,7 @@ def needs_plain_reads(caller: Caller, deadline: float) -> Flow[bool]:
     if checked:
         return not checked.isdisjoint(CRASHING_VERSIONS)
     if channel.sampled_version is None:
-        channel.sampled_version = yield from _ask_for_version(caller, deadline)
+        channel.record_version((yield from _ask_for_version(caller, deadline)))
     return channel.sampled_version in CRASHING_VERSIONS
 
 

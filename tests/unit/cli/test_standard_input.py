@@ -74,5 +74,5 @@ def test_watch_scripts(piped, encoding):
     piped("watch é\r\nwatch b --prefix\r\n".encode(encoding))
     started = []
     with pytest.raises(Failure, match="EOF"):
-        read_watches(started.append)
+        read_watches(lambda words, _: started.append(words))
     assert started == [["é"], ["b", "--prefix"]]
