@@ -14,12 +14,14 @@ pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 LOGIN = "import os, sys; os.login_tty(0); os.execvp(sys.argv[1], sys.argv[1:])"
 REPL = """
-import os, signal
+import os, select, signal
 reader, writer = os.pipe()
 os.set_blocking(writer, False)
 signal.set_wakeup_fd(writer)  # one byte per signal
 signal.signal(signal.SIGINT, lambda *_: os.write(1, b"interrupted\\n"))
 os.write(1, b"ready\\n")
+while not select.select([0], [], [], 0.1)[0]:
+    pass  # a signal that arrives just before a blocking read would not be handled until it ends
 line = input()
 print("got", line, "after", len(os.read(reader, 100)))
 """
