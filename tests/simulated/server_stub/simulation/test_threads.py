@@ -17,6 +17,7 @@ import pytest
 from etcd_pinwheel import AsyncClient, Client, ConfigError, Interceptor, NotSent
 from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.testing import LocalMemberError, SimulationError, simulate
+from tests.support.client.lost_claims import ends_with_loss
 
 pytestmark = pytest.mark.usefixtures("default_transport")
 simulated = pytest.mark.etcd_simulation(size=1)
@@ -164,8 +165,9 @@ def test_primitives_wait_in_virtual_time(etcd_cluster):
 @simulated
 def test_a_paused_host_stops_its_threads_and_loses_its_lock(etcd_cluster, etcd_client):
     def hold():
-        with Client() as etcd, etcd.lock("door", ttl=5) as lock:
-            return etcd_cluster.submit(lock.lost.wait).result()
+        with Client() as etcd, ends_with_loss(), etcd.lock("door", ttl=5) as lock:
+            etcd_cluster.submit(lock.lost.wait).result()
+        return lock.lost.is_set()
 
     host = etcd_cluster.add_host("web")
     holder = host.submit(hold)
@@ -400,7 +402,7 @@ def test_what_needs_the_real_machine_is_rejected(etcd_client):
 
 def test_a_client_from_outside_can_only_be_closed(etcd_member):
     etcd = Client(etcd_member.endpoint)
-    etcd.lock("door").acquire()
+    etcd.put("held", lease=etcd.lease(600).open())
 
     def scenario(cluster):
         for use in (partial(etcd.put, "key"), etcd.watch("key").open, etcd.lock("key").acquire):
