@@ -102,7 +102,7 @@ class Environment:
         """Make a file durable. ``data_only`` skips its timestamps where the system allows that."""
         if sys.platform == "darwin":  # whose fsync leaves the data in the drive's volatile cache
             try:
-                fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+                fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)  # pyright: ignore[reportPossiblyUnboundVariable]
                 return
             except OSError as error:
                 if error.errno not in _UNSUPPORTED:  # a second attempt could hide lost data

@@ -63,13 +63,13 @@ def _status_of_one_member(
     caller: Caller, endpoint: str, deadline: float
 ) -> Flow[pb.StatusResponse]:
     """Return a member's status. Raises Refused if a proxy spreads the requests over members."""
-    member_ids = set()
+    samples: list[pb.StatusResponse] = []
     for _ in range(STATUS_SAMPLES):
         status = yield from caller.at(
             endpoint, rpcs.MAINTENANCE_STATUS, pb.StatusRequest(), caller.left(deadline)
         )
-        member_ids.add(status.header.member_id)
-    if len(member_ids) > 1:
+        samples.append(status)
+    if len({each.header.member_id for each in samples}) > 1:
         raise Refused(
             "the endpoint is a proxy for several members, so the request could reach the leader;"
             " connect to the member directly",
@@ -77,7 +77,7 @@ def _status_of_one_member(
             rpc=rpcs.MAINTENANCE_DEFRAGMENT.path,
             endpoint=endpoint,
         )
-    return status
+    return samples[-1]
 
 
 def _candidates(

@@ -26,6 +26,7 @@ _AES_CBC_KEY_BYTES: Final = {
     bytes.fromhex("608648016503040116"): 24,
     bytes.fromhex("60864801650304012a"): 32,
 }
+_AES_BLOCK_BITS: Final = 128
 
 
 def load_encrypted_key(block: bytes, password: bytes) -> PrivateKeyTypes:
@@ -55,7 +56,7 @@ def _decrypt(block: bytes, password: bytes) -> bytes | None:
     secret = hashlib.pbkdf2_hmac(hash_name, password, salt, rounds, key_bytes)
     decryptor = Cipher(algorithms.AES(secret), modes.CBC(vector)).decryptor()
     padded = decryptor.update(encrypted) + decryptor.finalize()
-    unpadder = padding.PKCS7(algorithms.AES.block_size).unpadder()
+    unpadder = padding.PKCS7(_AES_BLOCK_BITS).unpadder()
     return unpadder.update(padded) + unpadder.finalize()
 
 

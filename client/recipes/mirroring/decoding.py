@@ -62,7 +62,8 @@ def _validate(type_adapter: Any, data: bytes) -> Any:
         location = tuple(
             part if isinstance(part, int) or part in declared else "*" for part in problem["loc"]
         )
-        without_input = PydanticCustomError(problem["type"], _fixed_message(problem["type"]))
+        kind, message = problem["type"], _fixed_message(problem["type"])
+        without_input = PydanticCustomError(kind, message)  # pyright: ignore[reportArgumentType]
         details.append(InitErrorDetails(type=without_input, loc=location, input=None))
     raise ValidationError.from_exception_data(title, details, hide_input=True)
 
