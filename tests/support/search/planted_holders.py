@@ -2,6 +2,8 @@
 
 from functools import partial
 
+from etcd_pinwheel.client.operations.txn import Txn
+
 from .planting import HOLDER_SEEDS, Bug, returning, skipping, uses, wrapping
 
 _Bug = partial(Bug, seeds=HOLDER_SEEDS)
@@ -9,10 +11,6 @@ _Bug = partial(Bug, seeds=HOLDER_SEEDS)
 
 def closes_holders(_, app):
     return app.closes_holders
-
-
-def as_a_release(_, keys, taken, *__):
-    return keys.release(taken)
 
 
 BUGS = {
@@ -28,7 +26,7 @@ BUGS = {
     "close_uses_an_attempt": _Bug(
         "safety.close_attempt",
         closes_holders,
-        wrapping("client.recipes.job_keys.JobKeys.refund", as_a_release),
+        returning("client.recipes.job_keys.JobKeys.discount", Txn()),
     ),
     "lost_block_ends_normally": _Bug(
         "safety.lost_block",
