@@ -107,7 +107,12 @@ def test_additions_are_allowed(old: str, new: str) -> None:
 @pytest.mark.timeout(300)
 def test_type_checkers_accept_the_released_calls(tmp_path: Path) -> None:
     """They must know the types: a signature that has become Any is an error in the program."""
-    (tmp_path / "released.py").write_text(typed_program(RELEASED))
+    kept = {
+        name: row
+        for name, row in RELEASED[PACKAGE].items()
+        if f"{PACKAGE}.{name} is missing" not in CHANGED_NAMES
+    }
+    (tmp_path / "released.py").write_text(typed_program(RELEASED | {PACKAGE: kept}))
     broken = {"Member": {"id": "str", "of": "(name: str) -> Member"}, "get": "(key: int) -> Op"}
     (tmp_path / "broken.py").write_text(typed_program({"etcd_pinwheel": broken}))
     no_cache = f"--cache-dir={os.devnull}"  # a concurrent mypy may have locked the shared one

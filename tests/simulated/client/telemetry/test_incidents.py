@@ -7,7 +7,7 @@ import pytest
 import tenacity
 from prometheus_client import CollectorRegistry
 
-from etcd_pinwheel import CallError, Interceptor, NotSent, RetryPolicy
+from etcd_pinwheel import CallError, ClaimLost, Interceptor, NotSent, RetryPolicy
 from etcd_pinwheel.client.interceptors import AttemptFailed
 from etcd_pinwheel.client.runtime.events import THROTTLE_SECONDS
 from etcd_pinwheel.protos.errors import NO_LEADER
@@ -106,9 +106,10 @@ async def test_many_losses_are_logged_once_and_all_counted(cluster, etcd, logged
 async def test_a_deleted_claim_in_a_namespace(cluster, connect, logged, registry, claim):
     await enable_auth(cluster)
     etcd = connect(**ALICE, namespace="a/", metrics=registry).with_options(timeout=9)
-    async with claim(etcd) as held:
-        await connect(**ROOT).delete(b"a/" + held.key)
-        await held.lost.wait(30)
+    with suppress(ClaimLost):  # from a lock's block
+        async with claim(etcd) as held:
+            await connect(**ROOT).delete(b"a/" + held.key)
+            await held.lost.wait(30)
     (event,) = named(logged, "lock_lost")
     assert (event["lock"], event["reason"]) == (f"a/{held.key.decode()}", "deleted")
     assert total(registry, "locks_lost", reason="deleted") == 1
