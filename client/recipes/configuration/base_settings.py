@@ -12,6 +12,7 @@ A release does not record its file format, so its shape decides how it is read:
 
 import inspect
 from collections.abc import Iterator, Mapping
+from itertools import takewhile
 from typing import Any, Final
 
 from pydantic import AliasPath
@@ -24,6 +25,7 @@ from ...runtime import events
 from ..mirroring.decoding import adapter
 from .env_file import NESTED
 from .field_names import aliases, input_names, member, respelled, union_members
+from .paths import Steps
 from .values import is_reference, merged
 
 _NOT_TEXT: Final = (bool, float, int)
@@ -42,6 +44,16 @@ def model_input(model: type[BaseSettings], values: Mapping[str, Any]) -> dict[st
         return _Variables(model).convert(values)
     except ValueError as error:  # pydantic-settings names the field. The cause holds the value.
         raise SettingsError(f"{error}: the value must be JSON") from None
+
+
+def input_steps(model: type[BaseSettings], steps: Steps) -> Steps:
+    """Return the path in a model's input that a path from a ``.env`` file sets, if there is one."""
+    names = [str(step) for step in takewhile(lambda step: isinstance(step, str), steps)]
+    variables = _Variables(model)
+    for count in range(len(names), 0, -1):
+        if located := variables.locate(NESTED.join(names[:count]).lower())[1]:
+            return (*located, *steps[count:])
+    return steps
 
 
 class SettingsAdapter:
@@ -95,7 +107,7 @@ class _Variables(DotEnvSettingsSource):
                 (after if name in set_by_variables else before)[name] = kept
                 continue
             for variable, leaf in _flattened(name, value):
-                spelled, path, annotation = self._locate(variable)
+                spelled, path, annotation = self.locate(variable)
                 set_by_variables.update(path[:1])
                 if not isinstance(leaf, str):
                     _put(typed, path or [variable], respelled(annotation, leaf))
@@ -156,7 +168,7 @@ class _Variables(DotEnvSettingsSource):
             for variable, _, field in self._variables
         )
 
-    def _locate(self, variable: str) -> tuple[str, list[str], Any]:
+    def locate(self, variable: str) -> tuple[str, list[str], Any]:
         """Return a lowercased variable's spelling, path in the model's input, and annotation.
 
         The path is empty if no field reads the variable.
@@ -200,14 +212,14 @@ class _Variables(DotEnvSettingsSource):
         """Return whether a name can only be a field's variable with ``env_prefix``."""
         prefix = self.env_prefix.lower()
         return bool(prefix) and any(
-            name not in self._direct and variable.startswith(prefix) and self._locate(variable)[1]
+            name not in self._direct and variable.startswith(prefix) and self.locate(variable)[1]
             for name, value in values.items()
             for variable, _ in _flattened(name, value)
         )
 
     def _is_known(self, name: str, value: Any) -> bool:
         """Return whether a field reads one of a setting's variables."""
-        return any(self._locate(variable)[1] for variable, _ in _flattened(name, value))
+        return any(self.locate(variable)[1] for variable, _ in _flattened(name, value))
 
     def _warn_of_ignored(self, names: list[str]) -> None:
         if names:

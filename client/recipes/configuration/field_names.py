@@ -2,7 +2,16 @@
 
 from collections.abc import Iterator, Mapping
 from types import UnionType
-from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
+from typing import (
+    Annotated,
+    Any,
+    NewType,
+    TypeAliasType,
+    Union,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
 
 from pydantic import AliasChoices, AliasPath
 from pydantic.fields import FieldInfo
@@ -37,10 +46,14 @@ def respelled(annotation: Any, value: Any) -> Any:
 
 
 def union_members(annotation: Any) -> Iterator[Any]:
-    """Yield the alternatives of an annotation, without ``Annotated``."""
+    """Yield the alternatives of an annotation, without ``Annotated`` and type aliases."""
     origin = get_origin(annotation)
     if origin is Annotated:
         yield from union_members(get_args(annotation)[0])
+    elif isinstance(origin or annotation, TypeAliasType):
+        yield from union_members(annotation.__value__)
+    elif isinstance(annotation, NewType):
+        yield from union_members(annotation.__supertype__)
     elif origin in (Union, UnionType):
         for each in get_args(annotation):
             yield from union_members(each)

@@ -7,6 +7,7 @@ lazy import json
 
 from ...errors import InvalidArgument
 from ...timestamps import as_text
+from .paths import below as below
 
 DEFAULT_ENV: Final = "default"
 """The environment whose settings all others inherit."""
@@ -123,14 +124,6 @@ def _leaves(values: Mapping[str, Any], path: str = "") -> Iterator[tuple[str, An
             yield from _leaves(value, here)
         else:
             yield here, value
-
-
-def below(path: str, name: Any) -> str:
-    """Append a name to a dotted path. As in TOML, a name that contains dots is quoted."""
-    text = str(name)
-    if "." in text or '"' in text:
-        text = json.dumps(text, ensure_ascii=False)
-    return f"{path}.{text}" if path else text
 
 
 def all_values(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
