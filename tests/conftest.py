@@ -3,6 +3,7 @@
 import gc
 import os
 import signal
+import sys
 from importlib.metadata import version
 
 import pytest
@@ -96,3 +97,10 @@ def default_transport(monkeypatch):
 def default_transport_in_simulations(request):
     if request.node.get_closest_marker("etcd_simulation"):
         request.getfixturevalue("default_transport")
+
+
+@pytest.fixture(autouse=True)
+def no_resolved_secrets():
+    """Forget the secrets of earlier tests, because another test may publish the same text."""
+    if module := sys.modules.get("etcd_pinwheel.client.recipes.configuration.resolved_secrets"):
+        module.RESOLVED.clear()

@@ -11,7 +11,7 @@ import copy
 import sys
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from functools import wraps
+from functools import partial, wraps
 from typing import Any, Final
 
 from dynaconf import base, validator
@@ -20,6 +20,7 @@ from dynaconf.utils import parse_conf
 
 from ...base.internals import require
 from ..errors import SettingsError
+from .dynaconf_errors import validate_discreetly
 
 require("dynaconf", parse_conf, "Lazy", "converters", "parse_with_toml")
 require("dynaconf", base, "UPPER_DEFAULT_SETTINGS")
@@ -128,6 +129,13 @@ def _keep_cast(
     return validate(rule, settings, *args, **kwargs)
 
 
+def _hide_secrets(
+    validate: Callable[..., Any], rule: Any, /, settings: Any, *args: Any, **kwargs: Any
+) -> Any:
+    run = partial(validate, rule, settings, *args, **kwargs)
+    return validate_discreetly(run, rule, settings) if _uses_loader(settings) else run()
+
+
 def _uses_loader(settings: Any) -> bool:
     return isinstance(settings, base.Settings | base.LazySettings) and OPTIONS in settings.store
 
@@ -219,6 +227,7 @@ _WRAPPERS: Final[tuple[tuple[Any, str, Callable[..., Any]], ...]] = (
     (parse_conf, "_parse_conf_data", _skip_literals),
     (parse_conf.Lazy, "__call__", _keep_result),
     (validator.Validator, "validate", _keep_cast),
+    (validator.Validator, "validate", _hide_secrets),
     (base, "object_merge", _mask_markers),
     (base.Settings, "_merge_before_set", _mask_markers),
     (base.LazySettings, "__init__", _construct),

@@ -52,4 +52,4 @@ def test_a_secret_of_a_canary_or_the_defaults_is_not_published_elsewhere(etcd, m
             for publish in (staging.publish, staging.start_trial):
                 with pytest.raises(InvalidArgument, match="password holds a resolved secret"):
                     publish(settings.current)
-    assert staging.publish({"name": "admin", "password": "admin"}).number == 1
+    assert staging.publish({"name": "admin", "password": "other"}).number == 1

@@ -1,18 +1,19 @@
 """Validation of settings against the application's model.
 
-Error messages never include values, because they may be secrets.
+Error messages never include resolved secrets. ``validation_errors`` has the rule.
 """
 
-import re
 import sys
 from collections.abc import Callable, Iterable, Mapping
-from functools import reduce
 from typing import Any, Final, TypeAlias, cast, get_origin
 
 from ...errors import InvalidArgument, SettingsError
 from ..mirroring.decoding import adapter, is_typed_dict
 from .dotted_names import name_with_dots
-from .values import Section, below, is_reference
+from .paths import path_text
+from .resolved_secrets import RESOLVED
+from .validation_errors import problems, problems_with_secrets, summary
+from .values import Section, resolved
 lazy from .base_settings import SettingsAdapter
 lazy from .instances import values_of_instance, values_of_typed_dict
 
@@ -25,7 +26,6 @@ _DOTTED_NAME_ADVICE: Final = (
     "nest it, as load_settings(path, dotted_names='nest') does, "
     "or pass the model dict to releases() to keep the dots"
 )
-_DECIMAL_COMMA: Final = re.compile(r"\s*[-+]?\d+,\d+\s*")
 
 
 def model_adapter(model: type[Any]) -> Any:
@@ -37,22 +37,53 @@ def model_adapter(model: type[Any]) -> Any:
 
 
 def checker[M](model: type[M]) -> Callable[[Mapping[str, Any]], M]:
-    """Return a function that builds a model instance from values, or raises SettingsError.
+    """Return a function that builds a model instance from values, or raises SettingsError."""
+    if model is Section:
+        return cast("Callable[[Mapping[str, Any]], M]", Section)
+    return LiveModel(model).load
+
+
+class LiveModel[M]:
+    """A builder of the settings that an application runs on.
 
     ``model`` is a pydantic model, a dataclass, a TypedDict, or ``Section`` to accept any values.
     """
-    if model is Section:
-        return cast("Callable[[Mapping[str, Any]], M]", Section)
-    validate = model_adapter(model).validate_python
 
-    def check(values: Mapping[str, Any]) -> M:
+    def __init__(self, model: type[M]) -> None:
+        self.model = model
+        self._adapter = None if model is Section else model_adapter(model)
+
+    def load(self, values: Mapping[str, Any], secrets: Mapping[str, Any] | None = None) -> M:
+        """Return an instance of the model, or raise SettingsError.
+
+        ``secrets`` has the secret for each reference in ``values``, by name.
+        """
+        given = _copied(resolved(values, secrets.__getitem__) if secrets else values)
+        if secrets:
+            RESOLVED.record(values, secrets)
+        if self._adapter is None:
+            return cast("M", Section(given))
         try:
-            instance: M = validate(values)
+            instance: M = self._adapter.validate_python(given)
         except Exception as error:
-            raise SettingsError("; ".join(_problems(error))) from None
-        return instance
+            if secrets:
+                validate, schema = self._adapter.validate_python, self._adapter.core_schema
+                found = problems_with_secrets(error, values, validate, schema)
+            else:
+                found = problems(error)
+        else:
+            if secrets:
+                RESOLVED.record_converted(values, secrets, self.model, instance)
+            return instance
+        # Outside the handler, so that pydantic's error, with its input, is not even the context.
+        raise SettingsError(summary(found, self.model))
 
-    return check
+
+def _copied(value: Any) -> Any:
+    """Copy plain containers, because a validator may edit releases and secrets in place."""
+    if type(value) is dict:
+        return {name: _copied(each) for name, each in value.items()}
+    return type(value)(map(_copied, value)) if type(value) in (list, tuple) else value
 
 
 class StoredModel:
@@ -64,6 +95,7 @@ class StoredModel:
 
     def __init__(self, model: type[Any]) -> None:
         self._adapter = None if model in (Section, dict) else model_adapter(model)
+        self._model = model
         self._may_have_dots = model is not Section
         self._class = get_origin(model) or model
 
@@ -102,8 +134,8 @@ class StoredModel:
         try:
             self._adapter.validate_python(values)
         except Exception as error:
-            if problems := _problems(error, with_references=False):
-                raise SettingsError("; ".join(problems)) from None
+            if found := problems(error, with_references=False):
+                raise SettingsError(summary(found, self._model)) from None
 
     def check_names(self, own: Mapping[str, Any], values: Mapping[str, Any]) -> None:
         """Raise SettingsError for names that the model ignores, which are probably misspelled.
@@ -121,7 +153,7 @@ class StoredModel:
             self._adapter.validate_python(values, extra="forbid")
         except Exception as error:
             unknown = [
-                reduce(below, each["loc"], "")
+                path_text(each["loc"])
                 for each in getattr(error, "errors", list)()
                 if each["type"] in _UNKNOWN
                 and _has(own, each["loc"])
@@ -138,23 +170,3 @@ def _has(values: Any, path: Iterable[str | int]) -> bool:
         except LookupError, TypeError:
             return False
     return True
-
-
-def _problems(error: Exception, *, with_references: bool = True) -> list[str]:
-    """Return one message per invalid setting."""
-    if isinstance(error, SettingsError):
-        return [str(error)]
-    errors = getattr(error, "errors", None)
-    if errors is None:  # The model's own code raised the error.
-        return [f"the settings do not fit the model: {type(error).__name__}"]
-    problems = []
-    for each in errors(include_url=False):
-        if is_reference(each["input"]) and not with_references:
-            continue
-        text = f"{'.'.join(map(str, each['loc'])) or 'all'}: {each['msg']}"
-        if isinstance(each["input"], str) and _DECIMAL_COMMA.fullmatch(each["input"]):
-            text += " (with a decimal point, not a comma)"
-        elif each["type"].startswith("date"):
-            text += " (e.g. 2024-01-31)"
-        problems.append(text)
-    return problems

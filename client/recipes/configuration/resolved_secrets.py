@@ -1,92 +1,153 @@
-"""Tracking of resolved secrets, so that they are not published back to etcd.
+"""Recognition of the secrets that this process has resolved, so that it never stores one.
 
-A secret's value alone proves nothing, because an unrelated setting may also be ``"admin"``. Two
-kinds of evidence are recorded whenever live settings load:
+Secrets are recognized by their text, which survives copying and serialization. A secret is found in
+any name or value, as part of a longer text, and in URL, JSON or Base64 encoding.
 
-- The objects that hold the secrets. Copying, moving or renaming a setting preserves its identity,
-  and a value that the application wrote itself is never the same object.
-- A hash of each secret with its path, for values that lose their identity, and for those that
-  Python shares, such as ``1``. This does not apply to plain mappings, which may deliberately
-  replace a reference with plaintext.
-
-The following are not detected:
-
-- A derived value, such as a connection string, or a boolean secret.
-- A secret that the pydantic-settings or dynaconf integration resolved.
-- In a plain mapping, which includes the settings of a ``TypedDict`` or ``dict`` model: a secret
-  that was serialized, a single character, an integer up to 1,024, an enum member, or a string below
-  ``MIN_REBUILT_LENGTH`` that passed through a validator or a constraint.
+An *ordinary* text such as ``admin`` or ``5432`` also occurs by coincidence. It counts as a secret
+only in the setting that it was resolved for, or in the position of a password.
 """
 
 import dataclasses
-from collections import OrderedDict, deque
-from collections.abc import Iterator, Mapping, Set
-from enum import Enum
-from functools import reduce
-from typing import Any, Final, TypeAlias
-lazy import pickle
+import re
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Set
+from contextlib import suppress
+from typing import Any, Final
+lazy import binascii
+lazy import json
+lazy from urllib.parse import unquote, unquote_plus
 
 from ...errors import InvalidArgument
-from .values import SECRET, Section, below, is_reference, references
+from ...timestamps import as_text
+from .fingerprints import HEAD_LENGTH, Fingerprints
+from .paths import Steps, path_text, value_at
+from .values import SECRET, is_reference
+lazy from .model_paths import routes
 
-Path: TypeAlias = tuple[Any, ...]
-"""Names and list positions."""
-
-MAX_TRACKED: Final = 4096
-"""Bounds the memory of a process whose settings load many times."""
-MIN_REBUILT_LENGTH: Final = 10
-"""A string that validation rebuilt may be a literal of the model or come from pydantic's string
-cache. A short one, such as ``"admin"``, may therefore be shared with unrelated settings."""
+_ORDINARY: Final = re.compile(rf"(?s).{{,{HEAD_LENGTH - 1}}}|[a-z]{{,9}}")
+"""A very short text, or a lowercase word such as ``postgres`` or ``localhost``."""
+_PASSWORD: Final = r"(?:pass(?:word|wd|phrase)?|pwd|secret|token)"
+_PASSWORD_NAME: Final = re.compile(rf"(?i){_PASSWORD}$")
+_PASSWORD_IN_TEXT: Final = re.compile(
+    rf""":([^\s:/@]+)@|(?i:{_PASSWORD})["']? ?[=:] ?["']?([^\s"',;&}}]+)"""
+)
+"""The password in ``user:password@host``, or in an assignment such as ``password=...``."""
+_JSON_ESCAPES: Final = re.compile(r'(?:\\(?:u[0-9a-fA-F]{4}|["\\/bfnrt]))+')
+_BASE64: Final = re.compile(r"[A-Za-z0-9+/_-]{8,}")
+_FROM_URL_SAFE: Final = str.maketrans("-_", "+/")
 
 
 class ResolvedSecrets:
-    """The most recently resolved secrets. It needs no lock, because each operation is atomic."""
+    """The fingerprints of the most recently resolved secrets."""
 
-    def __init__(self, limit: int = MAX_TRACKED) -> None:
-        self._limit = limit
-        self._objects: OrderedDict[int, object] = OrderedDict()
-        """By id. Holding an object prevents its id from being reused."""
-        self._hashes: OrderedDict[int, object] = OrderedDict()
+    def __init__(self) -> None:
+        self._texts = Fingerprints()
+        self._places = Fingerprints()
+        """Each ordinary text with its setting, and each section that is one secret."""
 
-    def record(self, values: Mapping[str, Any], secrets: Mapping[str, Any], loaded: Any) -> None:
-        """Record the secrets in settings that were loaded from values with references.
+    def __bool__(self) -> bool:
+        return bool(self._texts)
 
-        ``secrets`` maps each name to a :func:`private_copy` of the resolver's result.
+    def record(self, values: Mapping[str, Any], secrets: Mapping[str, Any], _: Any = None) -> None:
+        """Record the secrets, given by name, that the references in ``values`` resolve to."""
+        for steps, secret in _resolved_leaves(values, secrets):
+            self._add(steps, secret)
+        for steps, secret in _references(values, secrets):
+            if isinstance(secret, Mapping):
+                self._places.add(_place(steps))
+
+    def record_converted(
+        self, values: Mapping[str, Any], secrets: Mapping[str, Any], model: Any, loaded: Any
+    ) -> None:
+        """Record what a model has made of the secrets, such as a decoded or renamed value."""
+        # A validator may reorder a list, and so put a plain value in the position of a secret.
+        plain = {_text(value) for _, value in _leaves(values)}
+        for steps, secret in _resolved_leaves(values, secrets):
+            for route in routes(model, steps):
+                self._add(route.steps, secret)
+                with suppress(InvalidArgument):
+                    for inner, value in _leaves(value_at(loaded, route.steps), route.steps):
+                        if _text(value) not in plain:
+                            self._add(inner, value)
+
+    def is_in(self, values: Any) -> bool:
+        """Return whether settings hold a resolved secret."""
+        return self._find(values, {}) is not None
+
+    def check_absent(
+        self, values: Any, *, published: Mapping[str, Any] | None = None, action: str = "published"
+    ) -> None:
+        """Raise InvalidArgument if settings hold a resolved secret.
+
+        The names and values in ``published`` may stay, because etcd has them already.
         """
-        for _, secret, _ in _leaves(secrets):
-            self._record_object(secret)
-        for path, secret in _loaded_secrets(values, secrets, loaded, ()):
-            if isinstance(secret, bool | None) or _text(secret) == "":
-                continue
-            self._add(self._hashes, _hash(path, secret), None)
-            if not isinstance(secret, str) or len(secret) >= MIN_REBUILT_LENGTH:
-                self._record_object(secret)
+        steps = self._find(values, published or {})
+        if steps is not None:
+            raise InvalidArgument(
+                f"nothing was {action}: {path_text(steps) or 'a name'} holds a resolved secret, "
+                f"which would be stored in plaintext; use its {SECRET} reference, or edit "
+                "releases.current().values instead of settings.current"
+            )
 
-    def check_absent(self, given: Any) -> None:
-        """Raise InvalidArgument if values to publish hold a resolved secret."""
-        for path, value, is_plain in _leaves(given) if self._objects or self._hashes else ():
-            if is_reference(value):
-                continue
-            if id(value) in self._objects or (not is_plain and _hash(path, value) in self._hashes):
+    def check_arguments(self, **arguments: object) -> None:
+        """Raise InvalidArgument if a stored argument, such as a comment, holds a secret."""
+        for name, value in arguments.items():
+            if self.is_in([value]):
                 raise InvalidArgument(
-                    f"nothing was published: {reduce(_shown, path, '')} holds a resolved secret, "
-                    f"which a release would store in plaintext; set it to its {SECRET} reference"
+                    f"nothing was changed: {name} holds a resolved secret, which would be stored "
+                    "in plaintext; leave the secret out"
                 )
 
-    def _record_object(self, secret: object) -> None:
-        is_shared = (  # Python has one object for each of these values
-            isinstance(secret, bool | Enum | None)
-            or (isinstance(secret, int) and abs(secret) <= 1024)
-            or (isinstance(secret, str | bytes) and len(secret) < 2)
-        )
-        if not is_shared:
-            self._add(self._objects, id(secret), secret)
+    def clear(self) -> None:
+        """Forget all secrets."""
+        self._texts.clear()
+        self._places.clear()
 
-    def _add(self, table: OrderedDict[int, object], key: int, value: object) -> None:
-        table.pop(key, None)
-        table[key] = value
-        if len(table) > self._limit:
-            table.popitem(last=False)
+    def _add(self, steps: Steps, secret: Any) -> None:
+        text = _text(secret)
+        if _ORDINARY.fullmatch(text) is None:
+            self._texts.add_searchable(text)
+        elif text:
+            self._texts.add(text)
+            self._places.add((_place(steps), text))
+
+    def _find(self, values: Any, published: Mapping[str, Any]) -> Steps | None:
+        """Return the path of the first setting with a secret. The path itself contains none."""
+        if not self._texts:
+            return None
+        search = self._texts.searcher()
+        known = {(_names(steps), _text(value)) for steps, value in _leaves(published)}
+        accepted_names = {name for names, _ in known for name in names}
+        for steps, value in _leaves(values):
+            names, text = _names(steps), _text(value)
+            for at, name in enumerate(steps):
+                if isinstance(name, str) and name not in accepted_names:
+                    if self._is_in_text(name, search):
+                        return self._outermost(steps[:at])
+                    accepted_names.add(name)
+            if is_reference(value) or (names, text) in known:
+                continue
+            if self._is_whole_value(names, text) or self._is_in_text(text, search):
+                return self._outermost(steps)
+        return None
+
+    def _is_whole_value(self, names: tuple[str, ...], text: str) -> bool:
+        """Return whether a setting equals a secret, in a place where that is no coincidence."""
+        if text not in self._texts or not names:
+            return False
+        return (_place(names), text) in self._places or bool(_PASSWORD_NAME.search(names[-1]))
+
+    def _is_in_text(self, text: str, search: Callable[[str], bool]) -> bool:
+        for reading in _readings(text):
+            passwords = (one or other for one, other in _PASSWORD_IN_TEXT.findall(reading))
+            if search(reading) or any(each in self._texts for each in passwords):
+                return True
+        return False
+
+    def _outermost(self, steps: Steps) -> Steps:
+        """Cut a path at a section that is one secret, because the names inside are secret too."""
+        prefixes = (steps[:length] for length in range(1, len(steps)))
+        return next((each for each in prefixes if _place(each) in self._places), steps)
 
 
 RESOLVED: Final = ResolvedSecrets()
@@ -94,95 +155,86 @@ RESOLVED: Final = ResolvedSecrets()
 
 
 def private_copy(secret: Any) -> Any:
-    """Return an equal secret that shares no objects with the application's own constants."""
-    kind = type(secret)
-    if kind is dict:
-        return {name: private_copy(each) for name, each in secret.items()}
-    if kind in (list, tuple):
-        return kind(map(private_copy, secret))
-    if kind in (str, bytes, int, float):
-        # copy.deepcopy() returns an immutable object itself
-        return pickle.loads(pickle.dumps(secret))
+    """Return the secret."""
     return secret
 
 
-def _loaded_secrets(
-    source: Any, secrets: Mapping[str, Any], loaded: Any, path: Path, *, is_secret: bool = False
-) -> Iterator[tuple[Path, Any]]:
-    """Yield each value in ``loaded`` that the model built from a secret in ``source``."""
-    if not is_secret and is_reference(source):
-        source, is_secret = secrets[source.removeprefix(SECRET)], True
-    sources = _children(_unwrapped(source))
-    if sources is None:
-        if is_secret:
-            yield from ((at, value) for at, value, _ in _leaves(loaded, path))
-        return
-    loaded = _unwrapped(loaded)
-    fields = {} if isinstance(loaded, Set) else _children(loaded) or {}
-    unmatched = fields if fields else loaded
-    for name in sources.keys() & fields.keys():
-        inner = sources.pop(name), secrets, fields.pop(name), (*path, name)
-        yield from _loaded_secrets(*inner, is_secret=is_secret)
-    # The model renamed or reordered the rest, so match it by value.
-    rest = sources if is_secret else [secrets[name] for name in references(sources)]
-    if texts := {_text(value) for _, value, _ in _leaves(rest)}:
-        others = _leaves(unmatched, path)
-        yield from ((at, value) for at, value, _ in others if _text(value) in texts)
+def reference_paths(values: Mapping[str, Any]) -> list[Steps]:
+    """Return the path of each secret reference."""
+    return [steps for steps, value in _leaves(values) if is_reference(value)]
 
 
-def _leaves(root: Any, path: Path = ()) -> Iterator[tuple[Path, Any, bool]]:
-    """Yield each innermost value with its path, and whether it is only in plain containers."""
-    pending: list[tuple[Path, Any, bool, tuple[int, ...]]] = [(path, root, True, ())]
+def _references(values: Any, secrets: Mapping[str, Any]) -> Iterator[tuple[Steps, Any]]:
+    """Yield the path of each reference, with its secret."""
+    for steps, value in _leaves(values):
+        if is_reference(value):
+            yield steps, secrets[value.removeprefix(SECRET)]
+
+
+def _resolved_leaves(values: Any, secrets: Mapping[str, Any]) -> Iterator[tuple[Steps, Any]]:
+    for steps, secret in _references(values, secrets):
+        yield from _leaves(secret, steps)
+
+
+def _leaves(root: Any, steps: Steps = ()) -> Iterator[tuple[Steps, Any]]:
+    """Yield each innermost value with its path. An empty container counts as None."""
+    pending: list[tuple[Steps, Any, tuple[int, ...]]] = [(steps, root, ())]
     while pending:
-        path, wrapped, is_plain, parents = pending.pop()
-        value = _unwrapped(wrapped)
-        children = _children(value)
-        if children is None:
-            yield path, value, is_plain
-        elif id(value) not in parents:
-            is_plain = is_plain and not _is_model(wrapped)
-            parents = (*parents, id(value))
-            pending += [
-                ((*path, name), each, is_plain, parents)
-                for name, each in reversed(children.items())
-            ]
+        steps, value, parents = pending.pop()
+        if type(value) not in (str, int, float, bool):
+            if hasattr(type(value), "get_secret_value"):  # pydantic's secret types
+                value = value.get_secret_value()
+            if (children := _children(value)) is not None:
+                if id(value) not in parents:
+                    parents = (*parents, id(value))
+                    pending += [((*steps, at), each, parents) for at, each in reversed(children)]
+                if children:
+                    continue
+                value = None
+        yield steps, value
 
 
-def _is_model(value: Any) -> bool:
-    is_pydantic = hasattr(type(value), "__pydantic_fields__")
-    return is_pydantic or isinstance(value, Section) or dataclasses.is_dataclass(type(value))
-
-
-def _unwrapped(value: Any) -> Any:
-    """Return the content of a pydantic root model or secret type, or else the value itself."""
-    if getattr(type(value), "__pydantic_root_model__", False):
-        return _unwrapped(value.root)
-    return value.get_secret_value() if hasattr(type(value), "get_secret_value") else value
-
-
-def _children(value: Any) -> dict[Any, Any] | None:
+def _children(value: Any) -> list[tuple[str | int, Any]] | None:
     """Return the contents of a container or model by name or position, or None for other values."""
     if isinstance(value, Mapping):
-        return {name: value[name] for name in value}
+        return [(str(name), value[name]) for name in value]
     if isinstance(value, list | tuple | Set | deque):
-        return dict(enumerate(value))
+        return list(enumerate(value))
     if dataclasses.is_dataclass(type(value)):
-        return {each.name: getattr(value, each.name, None) for each in dataclasses.fields(value)}
+        return [(each.name, getattr(value, each.name, None)) for each in dataclasses.fields(value)]
     if hasattr(type(value), "__pydantic_fields__"):
-        return {**vars(value), **(value.__pydantic_extra__ or {})}
+        return list(value)
     return None
 
 
 def _text(value: Any) -> str:
     """Return a value as text, ignoring what models commonly trim from strings or add to URLs."""
-    text = value.decode(errors="replace") if isinstance(value, bytes) else str(value)
-    return text.strip().rstrip("/")
+    if isinstance(value, bytes | bytearray):
+        value = value.decode(errors="replace")
+    if isinstance(value, bool | None) or type(value) is object:  # The last is a missing value.
+        return ""
+    return str(as_text(value)).strip().rstrip("/")
 
 
-def _hash(path: Path, value: Any) -> int:
-    """Hash a value with its path. List positions are left out, because items move."""
-    return hash((*(name for name in path if not isinstance(name, int)), _text(value)))
+def _names(steps: Steps) -> tuple[str, ...]:
+    """Return a path without its list positions, because items move."""
+    return tuple(step for step in steps if isinstance(step, str))
 
 
-def _shown(path: str, name: Any) -> str:
-    return f"{path}[{name}]" if isinstance(name, int) else below(path, name)
+def _place(steps: Steps) -> str:
+    """Return a path in a form that is the same in a ``.env`` file and in dynaconf."""
+    return ".".join(_names(steps)).replace("__", ".").casefold()
+
+
+def _readings(text: str) -> set[str]:
+    """Return a text, and what it says if parts of it are encoded."""
+    readings = {text}
+    if "%" in text or "+" in text:
+        readings |= {unquote(text), unquote_plus(text)}
+    if "\\" in text:
+        readings.add(_JSON_ESCAPES.sub(lambda found: json.loads(f'"{found[0]}"'), text))
+    for encoded in _BASE64.findall(text):
+        with suppress(binascii.Error):
+            decoded = binascii.a2b_base64(f"{encoded.translate(_FROM_URL_SAFE)}==")
+            readings.add(decoded.decode(errors="replace"))
+    return readings

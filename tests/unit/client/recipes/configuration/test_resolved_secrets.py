@@ -1,18 +1,18 @@
-"""Resolved secrets are recognized in the values to publish, and equal values are not."""
+"""Resolved secrets are recognized by their text, and coincidences are not."""
 
+import base64
 import dataclasses
-from typing import TypedDict
+import json
+from typing import Annotated, TypedDict
+from urllib.parse import quote, quote_plus
 
 import pytest
-from pydantic import BaseModel, Field, HttpUrl, SecretStr
+from pydantic import AfterValidator, BaseModel, Field, HttpUrl, SecretStr, TypeAdapter
 
 from etcd_pinwheel import InvalidArgument, Section
-from etcd_pinwheel.client.recipes.configuration.model import checker
-from etcd_pinwheel.client.recipes.configuration.resolved_secrets import (
-    ResolvedSecrets,
-    private_copy,
-)
-from etcd_pinwheel.client.recipes.configuration.values import resolved
+from etcd_pinwheel.client.recipes.configuration.fingerprints import Fingerprints
+from etcd_pinwheel.client.recipes.configuration.model import LiveModel
+from etcd_pinwheel.client.recipes.configuration.resolved_secrets import RESOLVED
 
 REFERENCE = "secret://s"
 
@@ -26,95 +26,132 @@ class Db:
 class App(BaseModel, str_strip_whitespace=True):
     user: str = ""
     password: str = ""
-    token: SecretStr = SecretStr("")
     pin: int = Field(0, alias="code")
     hook: HttpUrl | None = Field(None, alias="webHook")
-    keys: list[str] = []
+    keys: Annotated[list[str], AfterValidator(sorted)] = []
     tags: set[str] = set()
+    seed: Annotated[str, AfterValidator(lambda text: text[::-1])] = ""
     db: Db = Db()
 
 
 class Typed(TypedDict, total=False):
-    password: str
     pin: int
 
 
-def load(model, values, secret, tracked=None):
-    tracked = tracked or ResolvedSecrets()
-    secrets = {"s": private_copy(secret)}
-    current = checker(model)(resolved(values, secrets.__getitem__))
-    tracked.record(values, secrets, current)
-    return tracked, current
+def load(model, values, secret):
+    return LiveModel(model).load(values, {"s": secret})
+
+
+def rejection(values, **options):
+    with pytest.raises(InvalidArgument) as caught:
+        RESOLVED.check_absent(values, **options)
+    assert "hunter2" not in str(caught.value)
+    return str(caught.value).removeprefix("nothing was published: ").split(" holds a resolved")[0]
 
 
 @pytest.mark.parametrize(
     ("model", "values", "secret", "path"),
     [
-        (App, {"password": REFERENCE}, "hunter2", "password"),
         (App, {"password": REFERENCE}, "hunter2\n", "password"),
-        (App, {"password": REFERENCE}, "1", "password"),
-        (App, {"token": REFERENCE}, "hunter2", "token"),
-        (App, {"code": REFERENCE}, "7", "pin"),
-        (App, {"webHook": REFERENCE}, "https://hunter2.example", "hook"),
-        (App, {"keys": ["open", REFERENCE]}, "hunter2", "keys[1]"),
+        (App, {"user": REFERENCE}, "admin", "user"),
+        (App, {"code": REFERENCE}, "007", "pin"),
+        (App, {"webHook": REFERENCE}, "https://HUNTER2.example", "hook"),
+        (App, {"keys": ["a", REFERENCE]}, "hunter2", "keys[1]"),
         (App, {"tags": [REFERENCE]}, "1", "tags[0]"),
-        (App, {"db": REFERENCE}, {"password": "hunter2"}, "db.password"),
+        (App, {"seed": REFERENCE}, "2retnuh", "seed"),
+        (App, {"db": REFERENCE}, {"password": "hunter2"}, "db"),
         (Db, {"port": REFERENCE}, "7", "port"),
-        (Typed, {"password": REFERENCE}, "hunter2", "password"),
-        (Typed, {"pin": REFERENCE}, "123456", "pin"),
-        (Section, {"a": {"b": REFERENCE}}, "1", "a.b"),
-        (dict, {"a": REFERENCE}, {"b": ["hunter2"]}, "a.b[0]"),
+        (Typed, {"pin": REFERENCE}, "1234", "pin"),
+        (Section, {"a": {"b": REFERENCE}}, 1, "a.b"),
+        (dict, {"a": REFERENCE}, b"hunter2", "a"),
+        (dict, {"a": REFERENCE}, {"hunter2": ["ann"]}, "a"),
     ],
 )
-def test_loaded_settings_are_rejected(model, values, secret, path):
-    tracked, current = load(model, values, secret)
-    with pytest.raises(InvalidArgument) as caught:
-        tracked.check_absent(current)
-    assert f": {path} holds a resolved secret" in str(caught.value)
-    assert "hunter2" not in str(caught.value)
+def test_loaded_settings_are_rejected_after_a_round_trip(model, values, secret, path):
+    current = load(model, values, secret)
+    if model is Section:
+        text = json.dumps(current, default=dict)
+    else:
+        text = TypeAdapter(model).dump_json(current)
+    assert rejection(json.loads(text)) == path
 
 
-class Keys(BaseModel):
-    keys: list[str]
+SECRET = 'hunter2 "é"/@'
 
 
-@pytest.mark.parametrize(("model", "secret"), [(Keys, "pw"), (App, "correct horse\n")])
-def test_a_secret_is_followed_through_edits(model, secret):
-    tracked, current = load(model, {"keys": [REFERENCE]}, secret)
-    for edited in (
-        App(keys=["secret://new", *current.keys]),
-        model.model_validate_json(current.model_dump_json()),
-        current.model_dump(),
-        {"renamed": current.keys[0]},
-        Db(password=current.keys[0]),
-    ):
-        with pytest.raises(InvalidArgument, match="holds a resolved secret"):
-            tracked.check_absent(edited)
+@pytest.mark.parametrize(
+    "text",
+    [
+        SECRET,
+        f"host=db password={SECRET} port=1",
+        f"postgres://app:{quote(SECRET)}@db",
+        f"https://api?key={quote_plus(SECRET)}",
+        json.dumps({"a": SECRET}),
+        "Basic " + base64.b64encode(f"app:{SECRET}".encode()).decode(),
+        base64.urlsafe_b64encode(SECRET.encode()).decode().rstrip("="),
+    ],
+)
+def test_a_secret_is_found_in_any_setting_name_or_argument(text):
+    load(Section, {"password": REFERENCE}, SecretStr(SECRET))
+    assert rejection({"other": [{"x": text}]}) == "other[0].x"
+    assert rejection({"users": {text: {}}}) == "users"
+    with pytest.raises(InvalidArgument, match="labels holds a resolved secret"):
+        RESOLVED.check_arguments(comment="fine", author=None, labels={"a": text})
 
 
-@pytest.mark.parametrize("secret", ["1", "admin", ""])
-def test_equal_values_from_elsewhere_are_accepted(secret):
-    tracked, current = load(App, {"user": secret, "password": REFERENCE}, secret)
-    tracked.check_absent(current.model_copy(update={"password": REFERENCE}))
-    tracked.check_absent(App(user=secret, code=1, keys=[secret], password="other"))
-    tracked.check_absent({"user": secret, "password": secret})
+@pytest.mark.parametrize("secret", ["1", "admin", 5432, "postgres"])
+def test_an_ordinary_secret_counts_only_in_its_setting_or_as_a_password(secret):
+    load(Section, {"db": {"login": REFERENCE}}, secret)
+    RESOLVED.check_absent({"user": secret, "url": f"{secret}://{secret}@db:{secret}/{secret}"})
+    RESOLVED.check_absent({"db": {"login": "different"}, str(secret): [secret]})
+    assert rejection({"DB__LOGIN": str(secret)}) == "DB__LOGIN"
+    assert rejection({"mail": {"smtp_password": secret}}) == "mail.smtp_password"
+    assert rejection({"url": f"mysql://app:{secret}@db"}) == "url"
+    assert rejection({"url": f"Server=db;Password={secret};"}) == "url"
+
+
+@pytest.mark.parametrize("secret", ["", True, None])
+def test_an_empty_or_boolean_secret_is_ignored(secret):
+    load(Section, {"password": REFERENCE}, secret)
+    RESOLVED.check_absent({"password": secret})
+
+
+def test_a_reference_may_contain_the_text_of_its_secret():
+    LiveModel(Section).load({"host": "secret://db.prod"}, {"db.prod": "db.prod"})
+    RESOLVED.check_absent({"host": "secret://db.prod"})
 
 
 def test_the_neighbors_of_a_secret_are_accepted():
-    values = {"keys": ["open", REFERENCE], "tags": ["open", REFERENCE]}
-    load(App, values, "hunter2")[0].check_absent(App(keys=["open"], tags={"open"}))
-    load(App, {"db": REFERENCE}, {"password": "hunter2"})[0].check_absent(App(db=Db(REFERENCE)))
+    load(App, {"keys": ["z-in-the-open", REFERENCE]}, "hunter2")
+    load(App, {"db": REFERENCE}, {"password": "hunter2"})
+    RESOLVED.check_absent({"keys": ["z-in-the-open"], "db": {"port": 5432}})
 
 
-def test_only_the_latest_secrets_are_kept():
-    tracked = ResolvedSecrets(limit=2)
-    first, second, _ = (load(Db, {"password": REFERENCE}, f"pw{n}", tracked)[1] for n in range(3))
-    tracked.check_absent(first)
-    with pytest.raises(InvalidArgument):
-        tracked.check_absent(second)
+def test_what_is_published_already_may_stay():
+    load(Section, {"host": REFERENCE}, "db-1.prod")
+    published = {"replica": "db-1.prod", "weights": {"db-1.prod": 1}}
+    RESOLVED.check_absent(published | {"weights": {"db-1.prod": 2}}, published=published)
+    assert rejection(published | {"host": "db-1.prod"}, published=published) == "host"
+
+
+def test_a_validator_cannot_edit_the_resolvers_secret():
+    class Editing(BaseModel):
+        db: Annotated[object, AfterValidator(lambda db: db.pop("port"))]
+
+    load(Editing, {"db": REFERENCE}, secret := {"port": 1})
+    assert secret == {"port": 1}
+
+
+def test_only_the_latest_fingerprints_are_kept():
+    fingerprints = Fingerprints(limit=2)
+    for text in ("first!", "second", "first!", "third!"):
+        fingerprints.add_searchable(text)
+    search = fingerprints.searcher()
+    assert [search(f"<{text}>") for text in ("first!", "second", "third!")] == [True, False, True]
 
 
 def test_a_cycle_ends_the_search():
     values = {}
     values["self"] = values
-    load(Db, {"password": REFERENCE}, "hunter2")[0].check_absent(values)
+    load(Db, {"password": REFERENCE}, "hunter2")
+    RESOLVED.check_absent(values)
