@@ -8,6 +8,7 @@ from typing import Any
 
 from dynaconf.validator import ValidationError
 
+from ..errors import SettingsError
 from ..recipes.configuration.resolved_secrets import RESOLVED
 
 
@@ -18,13 +19,16 @@ def validate_discreetly(validate: Callable[[], Any], rule: Any, settings: Any) -
     except Exception as error:
         if not _involves_secret(rule, settings, error):
             raise
-        failure = type(error).__name__
+        failure = type(error)
     message = (
-        f"{', '.join(rule.names)}: a validator rejected it with {failure} "
+        f"{', '.join(rule.names)}: a validator rejected it "
         "(details hidden, because they may quote a secret)"
     )
     # Outside the handler, so that the original is not even the context.
-    raise ValidationError(message, details=[(rule, message)])
+    if issubclass(failure, ValidationError):
+        raise ValidationError(message, details=[(rule, message)])
+    # dynaconf would take a ValidationError for a `when` condition that is false.
+    raise SettingsError(f"{message}: {failure.__name__}")
 
 
 def _involves_secret(rule: Any, settings: Any, error: Exception) -> bool:

@@ -13,7 +13,7 @@ from .dotted_names import name_with_dots
 from .paths import path_text
 from .resolved_secrets import RESOLVED
 from .validation_errors import problems, problems_with_secrets, summary
-from .values import Section, resolved
+from .values import SECRET, Section, resolved
 lazy from .base_settings import SettingsAdapter
 lazy from .instances import values_of_instance, values_of_typed_dict
 
@@ -58,7 +58,7 @@ class LiveModel[M]:
 
         ``secrets`` has the secret for each reference in ``values``, by name.
         """
-        given = _copied(resolved(values, secrets.__getitem__) if secrets else values)
+        given = resolved(values, lambda name: _copied(secrets[name]) if secrets else SECRET + name)
         if secrets:
             RESOLVED.record(values, secrets)
         if self._adapter is None:
@@ -80,7 +80,7 @@ class LiveModel[M]:
 
 
 def _copied(value: Any) -> Any:
-    """Copy plain containers, because a validator may edit releases and secrets in place."""
+    """Copy plain containers, because a validator may edit the resolver's own in place."""
     if type(value) is dict:
         return {name: _copied(each) for name, each in value.items()}
     return type(value)(map(_copied, value)) if type(value) in (list, tuple) else value

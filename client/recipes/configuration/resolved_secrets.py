@@ -12,7 +12,8 @@ import re
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Set
 from contextlib import suppress
-from typing import Any, Final
+from itertools import chain
+from typing import Any, Final, get_origin
 lazy import binascii
 lazy import json
 lazy from urllib.parse import unquote, unquote_plus
@@ -20,7 +21,7 @@ lazy from urllib.parse import unquote, unquote_plus
 from ...errors import InvalidArgument
 from ...timestamps import as_text
 from .fingerprints import HEAD_LENGTH, Fingerprints
-from .paths import Steps, path_text, value_at
+from .paths import ABSENT, Steps, path_text, value_at
 from .values import SECRET, is_reference
 lazy from .model_paths import routes
 
@@ -32,8 +33,10 @@ _PASSWORD_IN_TEXT: Final = re.compile(
     rf""":([^\s:/@]+)@|(?i:{_PASSWORD})["']? ?[=:] ?["']?([^\s"',;&}}]+)"""
 )
 """The password in ``user:password@host``, or in an assignment such as ``password=...``."""
+_MASK: Final = "*" * 10
+"""The JSON form of pydantic's secret types."""
 _JSON_ESCAPES: Final = re.compile(r'(?:\\(?:u[0-9a-fA-F]{4}|["\\/bfnrt]))+')
-_BASE64: Final = re.compile(r"[A-Za-z0-9+/_-]{8,}")
+_BASE64: Final = re.compile(r"[A-Za-z0-9+/]{8,}")
 _FROM_URL_SAFE: Final = str.maketrans("-_", "+/")
 
 
@@ -52,6 +55,9 @@ class ResolvedSecrets:
         """Record the secrets, given by name, that the references in ``values`` resolve to."""
         for steps, secret in _resolved_leaves(values, secrets):
             self._add(steps, secret)
+            # The rest of a connection string may change, and leave the password as it was.
+            for password in _passwords(_text(secret)):
+                self._add(steps, unquote(password))
         for steps, secret in _references(values, secrets):
             if isinstance(secret, Mapping):
                 self._places.add(_place(steps))
@@ -65,6 +71,10 @@ class ResolvedSecrets:
         for steps, secret in _resolved_leaves(values, secrets):
             for route in routes(model, steps):
                 self._add(route.steps, secret)
+                if hasattr(get_origin(route.kind) or route.kind, "get_secret_value"):
+                    # Publishing the mask would replace the secret with asterisks.
+                    self._add_in_place(steps, _MASK)
+                    self._add_in_place(route.steps, _MASK)
                 with suppress(InvalidArgument):
                     for inner, value in _leaves(value_at(loaded, route.steps), route.steps):
                         if _text(value) not in plain:
@@ -108,26 +118,37 @@ class ResolvedSecrets:
         if _ORDINARY.fullmatch(text) is None:
             self._texts.add_searchable(text)
         elif text:
-            self._texts.add(text)
-            self._places.add((_place(steps), text))
+            self._add_in_place(steps, text)
+
+    def _add_in_place(self, steps: Steps, text: str) -> None:
+        self._texts.add(text)
+        self._places.add((_place(steps), text))
 
     def _find(self, values: Any, published: Mapping[str, Any]) -> Steps | None:
         """Return the path of the first setting with a secret. The path itself contains none."""
         if not self._texts:
             return None
         search = self._texts.searcher()
+        leaves = [(steps, _text(value)) for steps, value in _leaves(values)]
+        texts = {text for _, text in leaves if not is_reference(text)}
+        names = _names(tuple(set(chain.from_iterable(steps for steps, _ in leaves))))
+        # One search of all texts together is much faster, and it usually finds nothing.
+        candidates = {*texts, *names}
+        if not self._is_in_text("\n".join(candidates), search):
+            candidates.clear()
+        with_secret = {text for text in candidates if self._is_in_text(text, search)}
+        if not with_secret and not any(text in self._texts for text in texts):
+            return None
+
         known = {(_names(steps), _text(value)) for steps, value in _leaves(published)}
-        accepted_names = {name for names, _ in known for name in names}
-        for steps, value in _leaves(values):
-            names, text = _names(steps), _text(value)
-            for at, name in enumerate(steps):
-                if isinstance(name, str) and name not in accepted_names:
-                    if self._is_in_text(name, search):
-                        return self._outermost(steps[:at])
-                    accepted_names.add(name)
-            if is_reference(value) or (names, text) in known:
-                continue
-            if self._is_whole_value(names, text) or self._is_in_text(text, search):
+        secret_names = with_secret.difference(*(path for path, _ in known))
+        for steps, text in leaves:
+            for at, step in enumerate(steps):
+                if step in secret_names:
+                    return self._outermost(steps[:at])
+            path = _names(steps)
+            is_secret = text in with_secret or self._is_whole_value(path, text)
+            if is_secret and (path, text) not in known:
                 return self._outermost(steps)
         return None
 
@@ -139,8 +160,7 @@ class ResolvedSecrets:
 
     def _is_in_text(self, text: str, search: Callable[[str], bool]) -> bool:
         for reading in _readings(text):
-            passwords = (one or other for one, other in _PASSWORD_IN_TEXT.findall(reading))
-            if search(reading) or any(each in self._texts for each in passwords):
+            if search(reading) or any(each in self._texts for each in _passwords(reading)):
                 return True
         return False
 
@@ -211,7 +231,7 @@ def _text(value: Any) -> str:
     """Return a value as text, ignoring what models commonly trim from strings or add to URLs."""
     if isinstance(value, bytes | bytearray):
         value = value.decode(errors="replace")
-    if isinstance(value, bool | None) or type(value) is object:  # The last is a missing value.
+    if isinstance(value, bool | None) or value is ABSENT:
         return ""
     return str(as_text(value)).strip().rstrip("/")
 
@@ -226,6 +246,10 @@ def _place(steps: Steps) -> str:
     return ".".join(_names(steps)).replace("__", ".").casefold()
 
 
+def _passwords(text: str) -> list[str]:
+    return [in_url or assigned for in_url, assigned in _PASSWORD_IN_TEXT.findall(text)]
+
+
 def _readings(text: str) -> set[str]:
     """Return a text, and what it says if parts of it are encoded."""
     readings = {text}
@@ -233,8 +257,8 @@ def _readings(text: str) -> set[str]:
         readings |= {unquote(text), unquote_plus(text)}
     if "\\" in text:
         readings.add(_JSON_ESCAPES.sub(lambda found: json.loads(f'"{found[0]}"'), text))
-    for encoded in _BASE64.findall(text):
+    decoded: list[bytes] = []
+    for encoded in set(_BASE64.findall(text.translate(_FROM_URL_SAFE))):
         with suppress(binascii.Error):
-            decoded = binascii.a2b_base64(f"{encoded.translate(_FROM_URL_SAFE)}==")
-            readings.add(decoded.decode(errors="replace"))
-    return readings
+            decoded.append(binascii.a2b_base64(f"{encoded}=="))
+    return readings | {b"\n".join(decoded).decode(errors="replace")}

@@ -27,7 +27,7 @@ _CONSTRAINTS: Final = frozenset({
 })  # fmt: skip
 """The parameters of pydantic's messages that come from the model. Others describe the input."""
 _VALIDATOR_TYPES: Final = ("value_error", "assertion_error")
-_CRASH: Final = "validator_crash"
+_GENERAL: Final = "general"
 """The kind of a problem that has no location."""
 _DECIMAL_COMMA: Final = re.compile(r"\s*[-+]?\d+,\d+\s*")
 _MAX_SECRETS_IN_MESSAGE: Final = 3
@@ -45,17 +45,17 @@ class Problem:
 
     def describe(self, model: Any) -> str:
         """Return the setting's path and the message."""
-        if self.kind == _CRASH:
+        if self.kind == _GENERAL:
             return self.message
         return f"{path_text(_without_labels(model, self.location)) or 'all'}: {self.message}"
 
 
 def problems(error: Exception, *, with_references: bool = True) -> list[Problem]:
     """Return the problems of settings that hold no resolved secret."""
-    if isinstance(error, SettingsError):
-        return [Problem((), _CRASH, str(error))]
-    if not isinstance(error, ValidationError):
-        return [_crash(error)]
+    if isinstance(error, SettingsError):  # It is ours, because pydantic wraps a validator's.
+        return [Problem((), _GENERAL, str(error))]
+    if not isinstance(error, ValidationError):  # The model's own code raised the error.
+        return [Problem((), _GENERAL, f"the settings do not fit the model: {type(error).__name__}")]
     return [
         Problem(each["loc"], each["type"], each["msg"] + _hint(each))
         for each in error.errors(include_url=False)
@@ -77,14 +77,14 @@ def problems_with_secrets(
         validate: A function that validates stored settings.
         schema: The model's core schema.
     """
+    found = problems(error)
+    if not isinstance(error, ValidationError):
+        return found
     independent: set[Problem] = set()
     try:
         validate(resolved(stored, lambda name: f"{SECRET}{name}"))  # a copy, for the model to edit
     except Exception as without_secrets:
         independent = set(problems(without_secrets))
-    found = problems(error)
-    if not isinstance(error, ValidationError):
-        return found if independent.issuperset(found) else [_crash(error)]
     public_names = _names_and_texts([stored, schema])
     hidden = _hidden_message(stored)
     safe: list[Problem] = []
@@ -108,11 +108,6 @@ def summary(found: Sequence[Problem], model: Any) -> str:
     shown, rest = found[:_MAX_PROBLEMS_IN_MESSAGE], found[_MAX_PROBLEMS_IN_MESSAGE:]
     text = "; ".join(dict.fromkeys(each.describe(model) for each in shown))
     return f"{text}; and {len(rest):,} more" if rest else text
-
-
-def _crash(error: Exception) -> Problem:
-    """Describe an exception of the model's own code that pydantic does not catch."""
-    return Problem((), _CRASH, f"the settings do not fit the model: {type(error).__name__}")
 
 
 def _hint(details: ErrorDetails) -> str:

@@ -26,6 +26,7 @@ class Db:
 class App(BaseModel, str_strip_whitespace=True):
     user: str = ""
     password: str = ""
+    token: SecretStr | None = None
     pin: int = Field(0, alias="code")
     hook: HttpUrl | None = Field(None, alias="webHook")
     keys: Annotated[list[str], AfterValidator(sorted)] = []
@@ -53,6 +54,7 @@ def rejection(values, **options):
     ("model", "values", "secret", "path"),
     [
         (App, {"password": REFERENCE}, "hunter2\n", "password"),
+        (App, {"token": REFERENCE}, "hunter2", "token"),  # It would store the asterisks.
         (App, {"user": REFERENCE}, "admin", "user"),
         (App, {"code": REFERENCE}, "007", "pin"),
         (App, {"webHook": REFERENCE}, "https://HUNTER2.example", "hook"),
@@ -114,6 +116,12 @@ def test_an_ordinary_secret_counts_only_in_its_setting_or_as_a_password(secret):
 def test_an_empty_or_boolean_secret_is_ignored(secret):
     load(Section, {"password": REFERENCE}, secret)
     RESOLVED.check_absent({"password": secret})
+
+
+def test_the_password_of_a_connection_string_is_a_secret_too():
+    load(Section, {"dsn": REFERENCE}, "postgres://app:hunter2%21@db/shop")
+    assert rejection({"reports": "postgres://app:hunter2%21@replica/shop"}) == "reports"
+    assert rejection({"login": ["app", "hunter2!"]}) == "login[1]"
 
 
 def test_a_reference_may_contain_the_text_of_its_secret():
