@@ -39,6 +39,9 @@
      +- BulkWriteError            put_many or delete_many stopped; has each key's outcome
      +- NoInstances               a service has no registered instances   (LookupError)
      +- SettingsError             settings are missing or fail validation   (ValueError)
+         +- SettingsConflict      the releases have changed since based_on
+         +- CanaryEnded           the release is not a running canary
+         +- CanaryRejected        a selected instance rejected the release to promote
      +- MirrorConflict            a mirror would destroy data, or another mirror took over
      +- WaitTimedOut              waiting for a watch, lock or election timed out   (TimeoutError)
      +- StreamError               a watch, lease or snapshot ended abnormally
@@ -172,6 +175,18 @@ class NoInstances(EtcdError, LookupError):
 
 class SettingsError(EtcdError, ValueError):
     """Dynamic configuration is missing, unreadable, or invalid for the application's model."""
+
+
+class SettingsConflict(SettingsError):
+    """The releases have changed since the state that a change is based on. Nothing was written."""
+
+
+class CanaryEnded(SettingsError):
+    """The release is not a running canary. Nothing was written."""
+
+
+class CanaryRejected(SettingsError):
+    """An instance that a canary selects has rejected its release, so it was not promoted."""
 
 
 class MirrorConflict(EtcdError):

@@ -418,6 +418,18 @@ def settings_fallback(app: str, env: str, reason: str) -> None:
         _log("warning", "settings_fallback", app=app, env=env, reason=reason)
 
 
+def settings_canary(app: str, env: str, release: int, reach: str) -> None:
+    """Log how many instances a canary selects, when it is started, widened or resumed."""
+    fields = {"app": app, "env": env, "release": release, "reach": reach}
+    _log_if_configured("info", "settings_canary", fields)
+
+
+def settings_canaries_ended(app: str, env: str, release: int, canaries: Sequence[int]) -> None:
+    """Log the canaries that ended because another release became active."""
+    fields = {"app": app, "env": env, "release": release, "canaries": list(canaries)}
+    _log_if_configured("info", "settings_canaries_ended", fields)
+
+
 def invalid_value(prefix: str, key: str, revision: int, error: str) -> None:
     """Warn that a watch cache cannot decode a value. Without logging, Python writes this to stderr.
 

@@ -1,6 +1,5 @@
 """The applications that have settings, their active releases and their running instances."""
 
-import json
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -8,7 +7,8 @@ from typing import Final
 
 from ...client.errors import SettingsError
 from ...client.keys import prefix_end
-from ...client.recipes.configuration.release import ROOT, Layer, Pointer, SettingsUser
+from ...client.recipes.configuration.release import ROOT, Layer, Pointer
+from ...client.recipes.configuration.reports import Report as Report
 from ...client.results import KeyValue
 from ...client.streams.watch import EventType
 from ..key_range import KeyRange
@@ -31,24 +31,6 @@ class Active:
     """The error, if the pointer key cannot be read."""
 
 
-@dataclass(frozen=True, slots=True)
-class Report(SettingsUser):
-    """The status that a running instance reports."""
-
-    layer: Layer
-    """The instance's own application and environment."""
-    labels: Mapping[str, str] | None
-    """None if its client is too old to report labels."""
-
-    @classmethod
-    def parse(cls, layer: Layer, data: bytes) -> Report:
-        """Parse a report that is stored under a layer's prefix. Raises SettingsError."""
-        status = SettingsUser.from_json(data)
-        stored = json.loads(data).get("labels")
-        labels = {k: str(v) for k, v in stored.items()} if isinstance(stored, dict) else None
-        return cls(status.instance, status.releases, status.source, status.trouble, layer, labels)
-
-
 class SettingsKeys:
     """The pointers and instance reports under ``settings/``, without the releases. No I/O."""
 
@@ -69,7 +51,7 @@ class SettingsKeys:
             self.layers[layer] = _parse_pointer(kv.value)
         elif kv.key.startswith(layer.instances.encode()):
             with suppress(SettingsError):
-                self.reports[kv.key] = Report.parse(layer, kv.value)
+                self.reports[kv.key] = Report.from_json(kv.value, layer=layer)
 
     def delete(self, key: bytes) -> None:
         """Apply a deletion."""

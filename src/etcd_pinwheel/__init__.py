@@ -46,6 +46,8 @@ lazy from .client.error_handler.retry_policy import RetryPolicy as RetryPolicy
 lazy from .client.errors import AnswerLost as AnswerLost
 lazy from .client.errors import BulkWriteError as BulkWriteError
 lazy from .client.errors import CallError as CallError
+lazy from .client.errors import CanaryEnded as CanaryEnded
+lazy from .client.errors import CanaryRejected as CanaryRejected
 lazy from .client.errors import ClaimLost as ClaimLost
 lazy from .client.errors import ClientClosed as ClientClosed
 lazy from .client.errors import ClientForked as ClientForked
@@ -77,6 +79,7 @@ lazy from .client.errors import PermissionDenied as PermissionDenied
 lazy from .client.errors import Refused as Refused
 lazy from .client.errors import ReplyTooLarge as ReplyTooLarge
 lazy from .client.errors import RequestTooLarge as RequestTooLarge
+lazy from .client.errors import SettingsConflict as SettingsConflict
 lazy from .client.errors import SettingsError as SettingsError
 lazy from .client.errors import SnapshotCorrupt as SnapshotCorrupt
 lazy from .client.errors import StaleRead as StaleRead
@@ -120,9 +123,13 @@ lazy from .client.operations.txn import get as get
 lazy from .client.operations.txn import put as put
 lazy from .client.recipes.configuration.files import load_settings as load_settings
 lazy from .client.recipes.configuration.files import save_settings as save_settings
+lazy from .client.recipes.configuration.reach import Reach as Reach
 lazy from .client.recipes.configuration.release import Canary as Canary
+lazy from .client.recipes.configuration.release import CanaryEvent as CanaryEvent
 lazy from .client.recipes.configuration.release import Release as Release
-lazy from .client.recipes.configuration.release import SettingsUser as SettingsUser
+lazy from .client.recipes.configuration.release_state import CanaryChange as CanaryChange
+lazy from .client.recipes.configuration.release_state import ReleaseState as ReleaseState
+lazy from .client.recipes.configuration.reports import SettingsUser as SettingsUser
 lazy from .client.recipes.configuration.values import Difference as Difference
 lazy from .client.recipes.configuration.values import Section as Section
 lazy from .client.recipes.discovery.instance import Instance as Instance

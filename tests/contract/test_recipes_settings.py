@@ -195,6 +195,17 @@ def test_widen_and_end_a_canary(etcd):
     assert (releases.trials(), releases.current()) == ((), stable)
 
 
+def test_resume_a_canary_and_undo_a_hotfix(etcd):
+    releases = etcd.releases("app")
+    releases.publish({"size": 1})
+    number = releases.start_trial({"size": 2}, percent=10).number
+    releases.resume_trial(number, based_on=releases.end_trial(number).token)
+    before = releases.state()
+    releases.undo(releases.publish({"size": 3}, based_on=before.token).number)
+    assert (releases.state().values, releases.trials()) == ({"size": 1}, before.trials)
+    assert str(releases.reach(number)) == "selects 0 of 0 instances"
+
+
 @pytest.fixture
 def early_reports(monkeypatch):
     for api in ("aio", "sync"):

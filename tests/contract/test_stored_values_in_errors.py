@@ -9,7 +9,8 @@ import pytest
 from pydantic import BaseModel, Field, ValidationError
 
 from etcd_pinwheel import InvalidArgument, KeyValue, SettingsError, WaitTimedOut
-from etcd_pinwheel.client.recipes.configuration.release import Pointer, Release, SettingsUser
+from etcd_pinwheel.client.recipes.configuration.release import Pointer, Release
+from etcd_pinwheel.client.recipes.configuration.reports import SettingsUser
 from etcd_pinwheel.client.recipes.discovery.catalog import Catalog
 from etcd_pinwheel.client.recipes.discovery.formats import FORMATS, format_of
 from etcd_pinwheel.client.recipes.lock_queue import LockQueue

@@ -1,6 +1,7 @@
 """Reads of the releases of dynamic configuration."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
@@ -12,14 +13,16 @@ from ...errors import (
 )
 from ...keys import prefix_end, text_of
 from ...recipes.configuration.cache_file import Releases
+from ...recipes.configuration.canary_history import Rollout
 from ...recipes.configuration.environments import MissingEnvironment
 from ...recipes.configuration.release import (
     ROOT,
+    CanaryEvent,
     Layer,
     Pointer,
     Release,
 )
-from ...results import RangeResult
+from ...results import KeyValue, RangeResult
 from ..kv import AsyncKV
 
 MAX_LISTED_ENVS: Final = 50
@@ -38,6 +41,21 @@ async def newest_releases(kv: AsyncKV, layer: Layer, limit: int) -> RangeResult:
         if older > 0 and len(found := await read(layer.release(older + 1))) == limit:
             return found
     return await read(layer.releases)
+
+
+async def read_events(
+    kv: AsyncKV, layer: Layer, releases: Iterable[KeyValue]
+) -> Mapping[int, tuple[CanaryEvent, ...]]:
+    """Read the canary events of these stored releases in one request, by release number."""
+    written = {n: each.mod_revision for each in releases if (n := layer.release_number(each.key))}
+    if not written:
+        return {}
+    found = await kv.range(layer.rollout(min(written)), layer.rollout(max(written) + 1))
+    records = {each.key: each for each in found}
+    return {
+        number: Rollout.parse(records.get(layer.rollout(number).encode()), revision).events
+        for number, revision in written.items()
+    }
 
 
 class ReleaseReader:
@@ -89,6 +107,17 @@ class ReleaseReader:
                 raise SettingsError(f"release {number} of {layer} is missing")
             found[layer] = number, Release.from_json(number, kv.value).values
         return found
+
+    async def aborted(self, numbers: Mapping[Layer, int]) -> str:
+        """Name a release that the history records as an aborted canary, or return an empty string.
+
+        A failed read also gives an empty string, so that a cache file still works without etcd.
+        """
+        with suppress(EtcdError):
+            for layer, number in numbers.items():
+                if Rollout.parse(await self._kv.get(layer.rollout(number))).last("aborted"):
+                    return f"release {number} of {layer} is an aborted canary"
+        return ""
 
     async def missing_env(self) -> MissingEnvironment:
         """Look up the alternatives to the last layer's environment. Failed reads do not raise."""

@@ -1,34 +1,31 @@
 """The search for the newest valid releases, for an instance that starts on invalid ones.
 
 Running instances keep the last combination of releases that was valid. The search finds it by
-undoing the changes to all layers, newest first. A layer's past comes from these sources:
+undoing the changes to all layers, newest first. A layer's past comes from the earlier revisions of
+its pointer. After a compaction, it comes from the history: each release and each promotion records
+which release it replaced.
 
-1. Earlier revisions of its pointer, which are exact.
-2. After a compaction, the release that most running instances report.
-3. The releases with lower numbers. These do not show that a canary was aborted, so the result says
-   that it may be one.
+Versions before 2.0 do not record whether a release was a canary. The search uses such a release
+only if something proves that it was active.
 """
 
-from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from itertools import chain
 from typing import Final
 
 from ...error_handler.retry_policy import MIN_ATTEMPT_SECONDS
-from ...errors import Compacted, PermissionDenied, SettingsError
+from ...errors import Compacted, SettingsError
 from ...recipes.configuration.cache_file import Releases
+from ...recipes.configuration.canary_history import Rollout
 from ...recipes.configuration.fallback import Fallback, repair_commands
-from ...recipes.configuration.release import Layer, Pointer, Release, SettingsUser
-from ...results import RangeResult
+from ...recipes.configuration.release import Layer, Pointer, Release
+from ...results import KeyValue
 from ...runtime.clock import monotonic
 from ..recipe_core import AsyncRecipeCore, kv_of
 
 MAX_READS: Final = 50
 """Bounds the load on etcd when hundreds of instances restart and no release is valid."""
-MAX_REPORTS: Final = 20
-"""The size of the sample of running instances."""
 
 
 class _OutOfReads(Exception):
@@ -47,19 +44,15 @@ class _Cursor:
     """The active release of the oldest pointer that was read."""
     since_revision: int
     """The revision at which the position took effect, or 0 if no earlier position exists."""
-    has_unrecorded_changes: bool
-    """Whether the pointer has ever changed without a new release, as when a canary is aborted."""
-    known: set[int] = field(default_factory=set[int])
-    """The guesses that are in use, or that a pointer has named."""
-    guesses: Iterator[int] | None = None
-    """The remaining release numbers, once the pointer's earlier revisions are gone."""
-    skipped: set[int] = field(default_factory=set[int])
-    """The canaries, and the guesses that were tried."""
-
-    def may_be_aborted(self, number: int) -> bool:
-        """Return whether only its number suggests that a release was ever active."""
-        is_guess = self.guesses is not None and number == self.number and number not in self.known
-        return is_guess and self.has_unrecorded_changes
+    only_added_releases: bool
+    """Whether each write of that pointer added a release, so that no canary had been aborted."""
+    is_compacted: bool = False
+    visited: set[int] = field(default_factory=set[int])
+    """The releases that were considered after the pointer's earlier revisions ran out."""
+    were_active: set[int] = field(default_factory=set[int])
+    were_canaries: set[int] = field(default_factory=set[int])
+    upcoming: int = 0
+    """The next release to consider, or 0."""
 
 
 class ReleaseSearch:
@@ -80,13 +73,15 @@ class ReleaseSearch:
         self._deadline = monotonic() + core.resolve_timeout()
         self._reads = 0
         self._stored: dict[tuple[Layer, int], tuple[Release | None, int]] = {}
+        self._rollouts: dict[tuple[Layer, int], Rollout] = {}
+        self._wanted: Mapping[Layer, int] = {}
         self._rejected: list[Mapping[Layer, int]] = []
 
     async def run(self) -> Fallback | None:
         """Return the newest valid releases, or None. Raises the error of a failed read."""
         with suppress(_OutOfReads):
             cursors = [await self._present(layer) for layer in self._layers]
-            wanted = numbers = {each.layer: each.number for each in cursors}
+            self._wanted = numbers = {each.layer: each.number for each in cursors}
             while not (releases := await self._if_valid(numbers)):
                 newest = max(cursors, key=lambda each: each.since_revision)
                 if not newest.since_revision:
@@ -94,7 +89,7 @@ class ReleaseSearch:
                 await self._step_back(newest)
                 numbers = {each.layer: each.number for each in cursors}
             # A valid release that followed the invalid one in another layer can stay.
-            for layer, number in wanted.items():
+            for layer, number in self._wanted.items():
                 if number != numbers[layer] and await self._if_valid(numbers | {layer: number}):
                     numbers = numbers | {layer: number}
             namespace = self._core.full_key(b"").decode(errors="surrogateescape")
@@ -105,8 +100,7 @@ class ReleaseSearch:
                     each.layer, self._for_instance(each.present), numbers[each.layer], namespace
                 )
             ]
-            is_doubtful = any(each.may_be_aborted(numbers[each.layer]) for each in cursors)
-            return Fallback(releases, wanted, commands, is_doubtful)
+            return Fallback(releases, self._wanted, commands)
         return None
 
     async def _if_valid(self, numbers: Mapping[Layer, int]) -> Releases | None:
@@ -115,7 +109,9 @@ class ReleaseSearch:
             return None
         found = {layer: (await self._release(layer, n))[0] for layer, n in numbers.items() if n}
         releases = {layer: (each.number, each.values) for layer, each in found.items() if each}
-        if releases and len(releases) == len(found) and await self._accepts(releases):
+        is_complete = bool(releases) and len(releases) == len(found)
+        is_valid = is_complete and await self._accepts(releases)
+        if is_valid and not await self._has_aborted_canary(numbers):
             return releases
         self._rejected.append(numbers)
         return None
@@ -126,12 +122,12 @@ class ReleaseSearch:
         return replace(pointer, trials=tuple(own))
 
     async def _present(self, layer: Layer) -> _Cursor:
-        found = await self._read(layer.pointer)
-        pointer = Pointer.from_json(found[0].value if found.kvs else None)
+        kv = await self._read(layer.pointer)
+        pointer = Pointer.from_json(kv.value if kv else None)
         number = pointer.chosen_by(self._instance, self._labels)
-        revision = found[0].mod_revision if number else 0
-        writes = found[0].version if found.kvs else 0
-        return _Cursor(layer, pointer, number, pointer.release, revision, writes != pointer.latest)
+        revision = kv.mod_revision if kv and number else 0
+        only_added_releases = kv is not None and kv.version == pointer.latest
+        return _Cursor(layer, pointer, number, pointer.release, revision, only_added_releases)
 
     async def _step_back(self, cursor: _Cursor) -> None:
         """Undo a layer's latest change.
@@ -139,72 +135,103 @@ class ReleaseSearch:
         A layer never goes back beyond its first active release. Otherwise, production could start
         on the settings of the default environment.
         """
-        if cursor.guesses is None:
+        if not cursor.is_compacted:
             with suppress(Compacted, SettingsError):
-                found = await self._read(cursor.layer.pointer, cursor.since_revision - 1)
-                if found.kvs:
-                    self._move(cursor, Pointer.from_json(found[0].value), found[0].mod_revision)
+                if kv := await self._read(cursor.layer.pointer, cursor.since_revision - 1):
+                    self._move(cursor, kv)
                     return
-            if not cursor.active:
-                self._move(cursor, Pointer(), 0)
+            if not cursor.active:  # The layer has only canaries.
+                cursor.number = cursor.since_revision = 0
                 return
-            cursor.skipped = {canary.release for canary in cursor.present.trials} - {cursor.active}
-            await self._skip_ended_canaries(cursor, cursor.active)
-            reported = await self._most_reported(cursor)
-            cursor.known = {*reported, cursor.active, cursor.number}
-            cursor.guesses = chain(reported, range(cursor.active, 0, -1))
-        for number in cursor.guesses:
-            if number not in cursor.skipped:
-                cursor.skipped.add(number)
-                await self._skip_ended_canaries(cursor, number)
-                release, revision = await self._release(cursor.layer, number)
-                if release is not None:
-                    cursor.number, cursor.since_revision = number, revision
-                    return
-        cursor.since_revision = 0
+            cursor.is_compacted, cursor.upcoming = True, cursor.active
+            cursor.were_active.add(cursor.active)
+        await self._follow_history(cursor)
 
-    def _move(self, cursor: _Cursor, past: Pointer, revision: int) -> None:
+    def _move(self, cursor: _Cursor, kv: KeyValue) -> None:
         """Move to an earlier pointer. A canary that has ended since then gets no new instances."""
+        past = Pointer.from_json(kv.value)
         if cursor.present.release and not past.release:
             cursor.since_revision = 0
             return
-        started = {canary.release for canary in past.trials}
-        running = tuple(each for each in cursor.present.trials if each.release in started)
+        running = tuple(each for each in cursor.present.trials if past.canary(each.release))
         cursor.number = replace(past, trials=running).chosen_by(self._instance, self._labels)
-        cursor.active, cursor.since_revision = past.release, revision
+        cursor.active, cursor.since_revision = past.release, kv.mod_revision
+        cursor.only_added_releases = kv.version == past.latest
 
-    async def _skip_ended_canaries(self, cursor: _Cursor, number: int) -> None:
-        release, _ = await self._release(cursor.layer, number)
-        if release is not None:
-            cursor.skipped.update(canary.release for canary in release.ended_trials)
+    async def _follow_history(self, cursor: _Cursor) -> None:
+        """Move to the next earlier release that is known to have been active."""
+        while number := cursor.upcoming:
+            cursor.visited.add(number)
+            revision, previous = await self._activation(cursor, number)
+            if previous is not None and previous not in cursor.visited:
+                cursor.upcoming = previous
+            else:
+                lower = range(number - 1, 0, -1)
+                cursor.upcoming = next((n for n in lower if n not in cursor.visited), 0)
+            if revision:
+                cursor.number, cursor.since_revision = number, revision
+                return
+        cursor.since_revision = 0
 
-    async def _most_reported(self, cursor: _Cursor) -> list[int]:
-        """Return the layer's most common release among running instances, if they report any."""
-        counts = Counter[int]()
-        with suppress(PermissionDenied, SettingsError):  # Reports are optional.
-            for kv in await self._read(self._layers[-1].instances, limit=MAX_REPORTS):
-                report = SettingsUser.from_json(kv.value)
-                number = report.releases.get(str(cursor.layer))
-                if number and report.source == "etcd" and number not in cursor.skipped:
-                    counts[number] += 1
-        return [number for number, _ in counts.most_common(1)]
+    async def _activation(self, cursor: _Cursor, number: int) -> tuple[int, int | None]:
+        """Return the revision that activated a release, and the release that it replaced.
+
+        The revision is 0 unless the release is known to have been active. The replaced release is
+        None if it is not recorded. What the release says about earlier ones goes into the cursor.
+        """
+        release, revision = await self._release(cursor.layer, number)
+        if release is None:
+            cursor.only_added_releases = False  # It no longer tells which canaries it ended.
+            return 0, None
+        cursor.were_canaries.update(canary.release for canary in release.ended_trials)
+        if release.previous is not None:
+            cursor.were_active.add(release.previous)
+            if release.canary is None:
+                return revision, release.previous
+            cursor.were_canaries.add(number)
+
+        rollout = await self._rollout(cursor.layer, number)
+        if promotion := rollout.last("promoted"):
+            cursor.were_active.add(promotion.previous)
+            return rollout.revision, promotion.previous
+
+        # What remains is a canary, or the work of an older version.
+        was_never_canary = cursor.only_added_releases and number not in cursor.were_canaries
+        ended_canaries = bool(release.ended_trials)  # Only an activation does that.
+        was_active = number in cursor.were_active or was_never_canary or ended_canaries
+        return revision if was_active else 0, None
+
+    async def _has_aborted_canary(self, numbers: Mapping[Layer, int]) -> bool:
+        """Look for an abort, which can even follow a promotion that was undone."""
+        for layer, number in numbers.items():
+            if number in (0, self._wanted[layer]):
+                continue
+            release, _ = await self._release(layer, number)
+            was_published = release and release.previous is not None and release.canary is None
+            if not was_published and (await self._rollout(layer, number)).last("aborted"):
+                return True
+        return False
 
     async def _release(self, layer: Layer, number: int) -> tuple[Release | None, int]:
         """Return a release and its revision. The release is None if deleted or unreadable."""
         if (layer, number) not in self._stored:
             self._stored[layer, number] = None, 0
-            for kv in await self._read(layer.release(number)):
+            if kv := await self._read(layer.release(number)):
                 with suppress(SettingsError):
                     release = Release.from_json(number, kv.value)
                     self._stored[layer, number] = release, kv.mod_revision
         return self._stored[layer, number]
 
-    async def _read(self, key: str, revision: int = 0, *, limit: int = 0) -> RangeResult:
-        """Read a key, or up to ``limit`` keys with that prefix."""
+    async def _rollout(self, layer: Layer, number: int) -> Rollout:
+        if (layer, number) not in self._rollouts:
+            _, revision = await self._release(layer, number)
+            kv = await self._read(layer.rollout(number))
+            self._rollouts[layer, number] = Rollout.parse(kv, revision)
+        return self._rollouts[layer, number]
+
+    async def _read(self, key: str, revision: int = 0) -> KeyValue | None:
         if self._reads == MAX_READS:
             raise _OutOfReads
         self._reads += 1
         seconds = max(self._deadline - monotonic(), MIN_ATTEMPT_SECONDS)
-        return await self._kv.range(
-            key, prefix=bool(limit), limit=limit, revision=revision, timeout=seconds
-        )
+        return await self._kv.get(key, revision=revision, timeout=seconds)

@@ -19,16 +19,12 @@ class Fallback:
     """The current release of each layer, or 0."""
     commands: Sequence[str]
     """The shell commands that make the settings valid. Empty if that has already happened."""
-    may_be_aborted: bool
-    """Whether a release may be an aborted canary, because the history that would tell is gone."""
 
     def __str__(self) -> str:
         """Name the releases. The command comes last, so that it is easy to copy."""
         older = {layer: n for layer, (n, _) in self.releases.items() if n != self.rejected[layer]}
         named = older or {layer: n for layer, (n, _) in self.releases.items()}
         names = " with ".join(f"{number} of {layer}" for layer, number in named.items())
-        if self.may_be_aborted:
-            names += ", which may be an aborted canary (etcd has compacted the history)"
         fix = f"; to roll back, run: {' && '.join(self.commands)}" if self.commands else ""
         return f"the newest valid release is {names}{fix}"
 

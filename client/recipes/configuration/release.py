@@ -6,15 +6,19 @@ therefore see each change atomically, and past releases are preserved::
 
     settings/billing/prod/current               {"release": 12, "latest": 13, "trials": [...]}
     settings/billing/prod/releases/0000000012   {"values": {...}, "author": ..., "time": ...}
+    settings/billing/prod/rollouts/0000000013   [{"action": "aborted", "author": ...}]
+
+Promoting, aborting or resuming a canary creates no release, so canary_history.py records it in the
+third key. The pointer cannot hold that record, because an older publisher drops unknown fields.
 """
 
 import json
 import math
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from hashlib import sha256
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from ....base import environment
 from ....base.text.nesting import TooDeep, check_depth, parse_json
@@ -23,10 +27,11 @@ from ...errors import InvalidArgument, SettingsError
 from ...stored_json import describe_malformed
 from ...timestamps import as_text
 from .limits import MAX_READABLE_DEPTH, MAX_RELEASE_BYTES, check_limits, check_stored
+from .reach import Reach
 from .values import DEFAULT_ENV, all_values, below, same_names
 
 ROOT: Final = "settings"
-_MALFORMED: Final = (ValueError, TypeError, KeyError, OverflowError, RecursionError)
+MALFORMED: Final = (ValueError, TypeError, KeyError, OverflowError, RecursionError)
 """The errors that parsing a stored value can raise."""
 
 
@@ -71,6 +76,27 @@ class Canary:
 
 
 @dataclass(frozen=True, slots=True)
+class CanaryEvent:
+    """The record of a canary being promoted, aborted or resumed.
+
+    Args:
+        action: ``"promoted"``, ``"aborted"`` or ``"resumed"``.
+        canary: The canary, with its limits at that time.
+        author: Who made the change.
+        time: The time by the author's clock, in ISO 8601 format and UTC.
+        previous: The release that was active before the change, or 0.
+        ended_trials: The other canaries that a promotion ended.
+    """
+
+    action: Literal["promoted", "aborted", "resumed"]
+    canary: Canary
+    author: str
+    time: str
+    previous: int
+    ended_trials: tuple[Canary, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class Release:
     """A published version of an application's settings in one environment.
 
@@ -81,6 +107,14 @@ class Release:
         time: The publication time by the publisher's clock, in ISO 8601 format and UTC.
         comment: The publisher's description of the change.
         ended_trials: The canaries of earlier releases that ended when this release became active.
+        previous: The release that was active when this one was published, or 0. None if a version
+            before 2.0 published it, which also did not record ``canary``.
+        canary: The limits with which the release started as a canary, or None.
+        events: When the canary was promoted, aborted or resumed, oldest first. Only ``history()``
+            reads these.
+        token: A value for ``based_on``. It stands for the state that ``current()`` read, or that
+            publishing this release produced. It is empty for a release from another method.
+        reach: The instances that the canary selects. Only ``start_trial()`` sets this.
     """
 
     number: int
@@ -89,6 +123,12 @@ class Release:
     time: str
     comment: str
     ended_trials: tuple[Canary, ...] = ()
+    previous: int | None = None
+    canary: Canary | None = None
+    # These are not stored in the release, and depend on when and how it was read.
+    events: tuple[CanaryEvent, ...] = field(default=(), compare=False)
+    token: str = field(default="", compare=False)
+    reach: Reach | None = field(default=None, compare=False)
 
     @classmethod
     def new(
@@ -103,18 +143,25 @@ class Release:
 
         :meta private:
         """
-        now = environment.utc_now().isoformat(timespec="seconds")
-        return cls(number, values, author, now, comment, ended_trials)
+        return cls(number, values, author, timestamp(), comment, ended_trials)
 
     def to_json(self) -> str:
         """Serialize the release. Raises InvalidArgument if it is too large or not serializable.
 
         :meta private:
         """
-        fields = asdict(replace(self, values={})) | {"values": self.values}  # without a deep copy
-        del fields["number"]  # The number is part of the key.
-        if not self.ended_trials:
-            del fields["ended_trials"]
+        fields: dict[str, Any] = {
+            "values": self.values,
+            "author": self.author,
+            "time": self.time,
+            "comment": self.comment,
+        }
+        if self.ended_trials:
+            fields["ended_trials"] = [asdict(each) for each in self.ended_trials]
+        if self.previous is not None:
+            fields["previous"] = self.previous
+        if self.canary is not None:
+            fields["canary"] = asdict(self.canary)
         text = to_json(fields)
         if (size := len(text.encode())) > MAX_RELEASE_BYTES:
             raise InvalidArgument(
@@ -140,15 +187,17 @@ class Release:
                 str(fields.get(name, "")) for name in ("author", "time", "comment")
             )
             ended = tuple(Canary.from_fields(each) for each in fields.get("ended_trials", ()))
+            previous = int(fields["previous"]) if "previous" in fields else None
+            canary = Canary.from_fields(fields["canary"]) if "canary" in fields else None
         except TooDeep, RecursionError:
             problem = str(TooDeep(MAX_READABLE_DEPTH))
-        except _MALFORMED as error:
+        except MALFORMED as error:
             problem = describe_malformed(error)
         else:
             try:
                 if not any_depth:
                     check_stored(values)
-                return cls(number, values, author, time, comment, ended)
+                return cls(number, values, author, time, comment, ended, previous, canary)
             except ValueError as error:
                 problem = str(error)
         raise SettingsError(f"release {number} cannot be read: {problem}")
@@ -171,6 +220,10 @@ class Pointer:
                 return canary.release
         return self.release
 
+    def canary(self, number: int) -> Canary | None:
+        """Return the running canary of a release, if any."""
+        return next((each for each in self.trials if each.release == number), None)
+
     def publish(self, number: int) -> Pointer:
         """Activate a release for all instances, ending its canary and those of earlier releases."""
         remaining = tuple(canary for canary in self.trials if canary.release > number)
@@ -181,6 +234,11 @@ class Pointer:
         trials = {each.release: each for each in self.trials} | {canary.release: canary}
         latest = max(self.latest, canary.release)
         return replace(self, latest=latest, trials=tuple(trials.values()))
+
+    def resume(self, canaries: Iterable[Canary]) -> Pointer:
+        """Add canaries that have ended. Those of later releases keep their priority."""
+        trials = sorted((*self.trials, *canaries), key=lambda each: each.release)
+        return replace(self, trials=tuple(trials))
 
     def trials_until(self, later: Pointer) -> tuple[Canary, ...]:
         """Return the canaries that a later pointer no longer has."""
@@ -204,51 +262,27 @@ class Pointer:
             fields = dict(parse_json(data))
             trials = tuple(Canary.from_fields(each) for each in fields.get("trials", ()))
             return cls(int(fields["release"]), int(fields["latest"]), trials)
-        except _MALFORMED as error:
+        except MALFORMED as error:
             problem = describe_malformed(error)
         raise SettingsError(f"the release pointer cannot be read: {problem}")
 
 
+def timestamp() -> str:
+    """Return the current time, as releases and canary events record it."""
+    return environment.utc_now().isoformat(timespec="seconds")
+
+
 def check_trial(release: int, labels: Mapping[str, str] | None, percent: float) -> Canary:
     """Validate the arguments, and return the canary. Raises InvalidArgument."""
-    wanted = dict(labels or {})
+    try:
+        wanted = dict(labels or {})
+    except TypeError, ValueError:
+        raise InvalidArgument(f"labels must map strings to strings; got {labels!r}") from None
     if not all(isinstance(text, str) for pair in wanted.items() for text in pair):
         raise InvalidArgument(f"labels must map strings to strings; got {labels!r}")
     if not isinstance(percent, int | float) or not 0 < percent <= 100:
         raise InvalidArgument(f"percent must be a number above 0 and at most 100; got {percent!r}")
     return Canary(whole_number("number", release, 1), wanted, percent)
-
-
-@dataclass(frozen=True, slots=True)
-class SettingsUser:
-    """The settings status that one application instance reports.
-
-    Args:
-        instance: The name of the instance.
-        releases: The release in use for each layer, such as ``{"billing/prod": 12}``.
-        source: Where the settings came from: ``"etcd"``, ``"copy"`` (the cache file) or
-            ``"defaults"``.
-        trouble: Why the settings may be out of date, or an empty string if they are current.
-    """
-
-    instance: str
-    releases: Mapping[str, int]
-    source: str
-    trouble: str
-
-    @classmethod
-    def from_json(cls, data: bytes) -> SettingsUser:
-        """Parse an instance's stored report. Raises SettingsError.
-
-        :meta private:
-        """
-        try:
-            fields = parse_json(data)
-            releases = {name: int(number) for name, number in dict(fields["releases"]).items()}
-            return cls(str(fields["instance"]), releases, fields["source"], str(fields["trouble"]))
-        except _MALFORMED as error:
-            problem = describe_malformed(error)
-        raise SettingsError(f"a report cannot be read: {problem}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -277,6 +311,14 @@ class Layer:
     def release(self, number: int) -> str:
         return f"{self.releases}{number:010}"
 
+    def rollout(self, number: int) -> str:
+        """Return the key of a canary's events.
+
+        It sorts after the releases, because listings expect the pointer first, and read everything
+        before the releases.
+        """
+        return f"{self.prefix}rollouts/{number:010}"
+
     def release_number(self, key: bytes) -> int:
         """Return the number in a release's key, or 0 for any other key."""
         name = key.removeprefix(self.releases.encode())
@@ -293,9 +335,9 @@ def layers(app: str, env: str, inherits: Iterable[str]) -> tuple[Layer, ...]:
     environment comes before ``env``. Raises InvalidArgument.
     """
     names = [*([inherits] if isinstance(inherits, str) else inherits), app]
-    for field, name in (*(("app", each) for each in names), ("env", env)):
+    for argument, name in (*(("app", each) for each in names), ("env", env)):
         if not is_text(name) or not name or "/" in name:
-            raise InvalidArgument(f"{field} must be a non-empty name without '/'; got {name!r}")
+            raise InvalidArgument(f"{argument} must be a non-empty name without '/'; got {name!r}")
     envs = dict.fromkeys((DEFAULT_ENV, env))
     return tuple(Layer(name, each) for name in dict.fromkeys(names) for each in envs)
 

@@ -1,152 +1,32 @@
 # Generated from client/aio/recipes/releases.py by client/regenerate.py: edit that file.
-"""Publishing releases of an application's dynamic configuration."""
+"""Publishing releases of an application's dynamic configuration.
 
-from collections.abc import Callable, Iterable, Mapping
+The class is built up by subject: release_history.py reads, release_writer.py validates and writes,
+release_canaries.py manages canaries, and this module activates releases for all instances.
+"""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from typing import Any
 
-from ....base import environment
+from ...arguments import whole_number
 from ...endpoints import PathLike
-from ...errors import InvalidArgument, SettingsError
-from ...keys import prefix_end, text_of
-from ...operations.compare import mod_revision
-from ...operations.txn import Txn, put
+from ...errors import InvalidArgument, SettingsConflict, SettingsError
 from ...recipes.configuration.files import read_defaults
 from ...recipes.configuration.model import StoredModel, Values
-from ...recipes.configuration.release import (
-    Canary,
-    Layer,
-    Pointer,
-    Release,
-    SettingsUser,
-    check_size,
-    check_trial,
-    layers,
-    stored_form,
-)
-from ...recipes.configuration.resolved_secrets import RESOLVED
+from ...recipes.configuration.release import Canary, Pointer, Release
+from ...recipes.configuration.release_state import BasedOn, Head
 from ...recipes.configuration.selection import Selection
-from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
-from ..recipe_core import RecipeCore, kv_of
-from .release_reader import ReleaseReader, newest_releases
-lazy from ...recipes.configuration.instances import check_references_kept
+from ..recipe_core import RecipeCore
+from .release_canaries import ReleaseCanaries
 
 
-class Releases:
+class Releases(ReleaseCanaries):
     """The release history of an application's settings in one environment.
 
     Create it with :meth:`Client.releases`. Every change is a new release with an author, a
     time and a comment, and takes effect atomically.
     """
-
-    def __init__(
-        self,
-        core: RecipeCore,
-        app: str,
-        env: str,
-        inherits: str | Iterable[str],
-        defaults: Mapping[str, Any],
-        model: StoredModel,
-    ) -> None:
-        self._kv = kv_of(core)
-        self._inherits = inherits
-        self._defaults = defaults
-        self._model = model
-        self._layer: Layer = layers(app, env, inherits)[-1]
-
-    # Reading
-
-    def current(self) -> Release | None:
-        """Read the active release, which all instances outside a canary use.
-
-        Returns:
-            The release, or None if no release is active.
-        """
-        pointer, _ = self._pointer()
-        return self.get(pointer.release) if pointer.release else None
-
-    def trials(self) -> tuple[Canary, ...]:
-        """List the running canaries.
-
-        Returns:
-            The canaries, each a release that only some instances use.
-        """
-        pointer, _ = self._pointer()
-        return pointer.trials
-
-    def get(self, number: int) -> Release:
-        """Read a release.
-
-        Args:
-            number: The release number.
-
-        Returns:
-            The release.
-
-        Raises:
-            SettingsError: The release does not exist or cannot be parsed.
-        """
-        return self._read(self._layer, number)
-
-    def history(self, *, limit: int = 20) -> tuple[Release, ...]:
-        """List the most recent releases, including those that were never active.
-
-        Args:
-            limit: The maximum number of releases.
-
-        Returns:
-            The releases, newest first.
-
-        Raises:
-            SettingsError: One of the releases cannot be parsed.
-        """
-        found = newest_releases(self._kv, self._layer, limit)
-        return tuple(
-            Release.from_json(number, kv.value, any_depth=True)
-            for kv in found
-            if (number := self._layer.release_number(kv.key))
-        )
-
-    def diff(
-        self,
-        before: int | None = None,
-        after: int | None = None,
-        *,
-        before_env: str | None = None,
-        after_env: str | None = None,
-    ) -> tuple[Difference, ...]:
-        """Compare two releases, in this environment or across environments.
-
-        Inherited settings are not compared. ``diff(after_env="staging")`` shows what
-        ``copy_from("staging")`` would change.
-
-        Args:
-            before: The number of the release to compare from. None is the active release.
-            after: The number of the release to compare to. None is the active release.
-            before_env: The environment of ``before``. None is this environment.
-            after_env: The environment of ``after``. None is this environment.
-
-        Returns:
-            The settings that differ.
-
-        Raises:
-            SettingsError: One of the releases does not exist.
-            InvalidArgument: An environment name is invalid.
-        """
-        old = self._read(self._in_env(before_env), before)
-        new = self._read(self._in_env(after_env), after)
-        return differences(old.values, new.values)
-
-    def users(self) -> tuple[SettingsUser, ...]:
-        """List the running instances that use these settings.
-
-        Returns:
-            Each instance with the releases that it runs, sorted by instance name.
-        """
-        found = self._kv.range(self._layer.instances, prefix=True)
-        users = (SettingsUser.from_json(kv.value) for kv in found)
-        return tuple(sorted(users, key=lambda user: user.instance))
-
-    # Publishing
 
     def publish(
         self,
@@ -154,7 +34,7 @@ class Releases:
         *,
         author: str | None = None,
         comment: str = "",
-        based_on: int | None = None,
+        based_on: BasedOn = None,
     ) -> Release:
         """Publish a new release and activate it for all instances.
 
@@ -167,110 +47,30 @@ class Releases:
         An instance is rejected if it replaces an active reference with plaintext, sets a field that
         only its subclass declares, or would load as different values. Publish a mapping instead.
 
-        To change one setting, edit the values of :meth:`current`. An application's live settings
-        also hold inherited values and resolved secrets.
+        To change one setting, edit the values of :meth:`state` and pass its token. An application's
+        live settings also hold inherited values and resolved secrets.
 
         Args:
             values: The complete settings for this application and environment, as a mapping or
                 an instance of the model.
             author: The author to record. None uses this process's user name.
             comment: A description of the change.
-            based_on: The number of the release that the change is based on. Nothing is published
+            based_on: The state that the change is based on. A token from :meth:`state` fails the
+                call after any change, including one to a canary. A release number fails it only
                 if a different release is active. None skips the check.
 
         Returns:
             The new release.
 
         Raises:
-            SettingsError: The values fail validation, or ``based_on`` is not the active release.
+            SettingsConflict: The state does not match ``based_on``.
+            SettingsError: The values fail validation.
             InvalidArgument: ``values`` cannot be stored as JSON, exceeds 1,000,000 bytes or 100
                 levels, holds a secret that ``resolve=`` returned, or is an instance that holds a
                 secret in plaintext.
         """
-        return self._add(values, author, comment, based_on, Pointer.publish)
-
-    def start_trial(
-        self,
-        values: Values,
-        *,
-        labels: Mapping[str, str] | None = None,
-        percent: float = 100,
-        author: str | None = None,
-        comment: str = "",
-        based_on: int | None = None,
-    ) -> Release:
-        """Publish a canary release, which only some instances use.
-
-        Args:
-            values: The complete settings for this application and environment, as a mapping or
-                an instance of the model. See :meth:`publish`.
-            labels: Labels that an instance must all have to take part. None matches every instance.
-            percent: The percentage of matching instances that take part, above 0 and up to 100.
-                The selection is deterministic.
-            author: The author to record. None uses this process's user name.
-            comment: A description of the change.
-            based_on: The number of the release that must be active. None skips the check.
-
-        Returns:
-            The new release.
-
-        Raises:
-            SettingsError: The values fail validation, or ``based_on`` is not the active release.
-            InvalidArgument: ``values``, ``labels`` or ``percent`` is invalid.
-        """
-        trial = check_trial(1, labels, percent)
-
-        def move(pointer: Pointer, number: int) -> Pointer:
-            return pointer.start_trial(Canary(number, trial.labels, trial.percent))
-
-        return self._add(values, author, comment, based_on, move)
-
-    def widen_trial(
-        self, number: int, *, labels: Mapping[str, str] | None = None, percent: float = 100
-    ) -> None:
-        """Change which instances use a canary release.
-
-        Args:
-            number: The release number.
-            labels: Labels that replace the canary's current ones. None matches every instance.
-            percent: The percentage of matching instances that take part. Raising it keeps the
-                instances that were already selected.
-
-        Raises:
-            SettingsError: The release does not exist.
-            InvalidArgument: ``labels`` or ``percent`` is invalid.
-        """
-        trial = check_trial(number, labels, percent)
-        self.get(number)
-        self._move(lambda pointer: pointer.start_trial(trial))
-
-    def promote(self, number: int, *, based_on: int | None = None) -> None:
-        """Activate an existing release for all instances.
-
-        This ends the canaries of that release and of all earlier ones.
-
-        Args:
-            number: The release number.
-            based_on: The number of the release that must be active. None skips the check.
-
-        Raises:
-            SettingsError: The release does not exist, or ``based_on`` is not the active release.
-        """
-        self.get(number)
-
-        def publish(pointer: Pointer) -> Pointer:
-            self._check_base(pointer, based_on)
-            return pointer.publish(number)
-
-        self._move(publish)
-
-    def end_trial(self, number: int) -> None:
-        """End a canary. Its instances return to the active release, unless in another canary.
-
-        Args:
-            number: The canary's release number. A release without a canary is ignored.
-        """
-        self._move(lambda pointer: pointer.end_trial(number))
+        release, _ = self._add(self._validated(values), author, comment, based_on)
+        return release
 
     def rollback(
         self,
@@ -278,7 +78,7 @@ class Releases:
         *,
         author: str | None = None,
         comment: str | None = None,
-        based_on: int | None = None,
+        based_on: BasedOn = None,
     ) -> Release:
         """Roll back by publishing the values of an earlier release as a new release.
 
@@ -286,18 +86,19 @@ class Releases:
             number: The number of the release to roll back to.
             author: The author to record. None uses this process's user name.
             comment: A description of the change. None records ``back to release <number>``.
-            based_on: The number of the release that must be active. None skips the check.
+            based_on: A token from :meth:`state`, or the number of the release that must be active.
+                None skips the check.
 
         Returns:
             The new release.
 
         Raises:
-            SettingsError: The release does not exist, its values fail validation, or ``based_on``
-                is not the active release.
+            SettingsConflict: The state does not match ``based_on``.
+            SettingsError: The release does not exist, or its values fail validation.
         """
         earlier = self.get(number)
         why = f"back to release {number}" if comment is None else comment
-        return self._add(earlier.values, author, why, based_on, Pointer.publish, is_new=False)
+        return self._republish(earlier.values, author, why, based_on)
 
     def copy_from(
         self,
@@ -308,7 +109,7 @@ class Releases:
         exclude: str | Iterable[str] = (),
         author: str | None = None,
         comment: str | None = None,
-        based_on: int | None = None,
+        based_on: BasedOn = None,
     ) -> Release:
         """Publish the values of another environment's release as a new release in this one.
 
@@ -325,15 +126,16 @@ class Releases:
             exclude: The settings or sections to leave unchanged, even if ``only`` covers them.
             author: The author to record. None uses this process's user name.
             comment: A description of the change. None records the source environment and release.
-            based_on: The number of the release that must be active in this environment. None skips
-                the check.
+            based_on: A token from :meth:`state`, or the number of the release that must be active
+                in this environment. None skips the check.
 
         Returns:
             The new release.
 
         Raises:
-            SettingsError: The release does not exist, its values fail validation in this
-                environment, or ``based_on`` is not the active release.
+            SettingsConflict: The state does not match ``based_on``.
+            SettingsError: The release does not exist, or its values fail validation in this
+                environment.
             InvalidArgument: ``env`` is invalid or is this environment, ``only`` is empty, a path is
                 in neither release, or the selection would make a name both a value and a section.
         """
@@ -348,12 +150,81 @@ class Releases:
         why = f"{verb} from {env} release {copied.number}" if comment is None else comment
         if not selection.is_everything:
             return self._copy_part(copied, selection, author, why, based_on)
-        return self._add(copied.values, author, why, based_on, Pointer.publish, is_new=False)
+        return self._republish(copied.values, author, why, based_on)
 
-    def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self._layer}>"
+    def undo(
+        self,
+        number: int,
+        *,
+        author: str | None = None,
+        comment: str | None = None,
+        based_on: BasedOn = None,
+    ) -> Release:
+        """Undo the activation of a release, if nothing has changed since.
 
-    # Internals
+        One transaction rolls back to the release that was active before, and resumes the canaries
+        that were running then.
+
+        Args:
+            number: The number of the release that was just published or promoted.
+            author: The author to record. None uses this process's user name.
+            comment: A description of the change. None records ``back to release <number>``.
+            based_on: A token from :meth:`state`, or the number of the release that must be active.
+                None skips the check.
+
+        Returns:
+            The new release.
+
+        Raises:
+            SettingsConflict: Activating the release is not the latest change, or the state does
+                not match ``based_on``. Use :meth:`rollback` instead.
+            SettingsError: No earlier release is recorded, or its values fail validation.
+        """
+        head = self._head(based_on)
+        previous, ended = self._activation(head, whole_number("number", number, 1))
+        values = self._validated((self.get(previous)).values, is_new=False)
+        records = [self._record(head, "resumed", each, author) for each in ended]
+        # If the change was itself an undo, the canaries that it resumed must end again.
+        kept = [
+            canary
+            for canary in head.pointer.trials
+            if (self._rollout(canary.release)).revision != head.revision
+        ]
+
+        def move(pointer: Pointer, new: int) -> Pointer:
+            return replace(pointer.publish(new), trials=tuple(kept)).resume(ended)
+
+        why = f"back to release {previous}" if comment is None else comment
+        release, _ = self._add(values, author, why, head.token, move, records)
+        return release
+
+    def _activation(self, head: Head, number: int) -> tuple[int, tuple[Canary, ...]]:
+        """Return the release and the canaries that the latest change replaced with ``number``."""
+        refusal = f"cannot undo release {number} of {self._layer}"
+        rollout = self._rollout(number)
+        stored = self._kv.get(self._layer.release(number))
+        previous: int | None
+        if (promotion := rollout.last("promoted")) and rollout.revision == head.revision:
+            previous, ended = promotion.previous, (*promotion.ended_trials, promotion.canary)
+        elif stored and stored.mod_revision == head.revision and head.pointer.release == number:
+            release = Release.from_json(number, stored.value, any_depth=True)
+            previous, ended = release.previous, release.ended_trials
+        else:
+            raise SettingsConflict(
+                f"{refusal}: activating it is not the latest change ({head.describe()});"
+                " roll back instead"
+            )
+        if not previous:
+            raise SettingsError(f"{refusal}: no earlier release is recorded; roll back instead")
+        return previous, ended
+
+    def _republish(
+        self, values: Mapping[str, Any], author: str | None, comment: str, based_on: BasedOn
+    ) -> Release:
+        """Activate values that have been published before."""
+        stored = self._validated(values, is_new=False)
+        release, _ = self._add(stored, author, comment, based_on)
+        return release
 
     def _copy_part(
         self,
@@ -361,163 +232,16 @@ class Releases:
         selection: Selection,
         author: str | None,
         why: str,
-        based_on: int | None,
+        based_on: BasedOn,
     ) -> Release:
         """Publish a partial copy. Start over after a concurrent release, which it would undo."""
-        pointer, _ = self._pointer()
         while True:
-            self._check_base(pointer, based_on)
-            base = pointer.release
+            base = (self._head(based_on)).pointer.release
             values = selection.apply(copied.values, (self.get(base)).values if base else {})
             try:
-                return self._add(values, author, why, base, Pointer.publish, is_new=False)
-            except SettingsError:
-                pointer, _ = self._pointer()
-                if pointer.release == base:
-                    raise
-
-    def _in_env(self, env: str | None) -> Layer:
-        return self._layer if env is None else layers(self._layer.app, env, ())[-1]
-
-    def _read(self, layer: Layer, number: int | None) -> Release:
-        """Read a release, or the active one if ``number`` is None. Raises SettingsError."""
-        if number is None:
-            pointer = self._kv.get(layer.pointer)
-            number = Pointer.from_json(pointer.value if pointer else None).release
-            if not number:
-                hint = self._env_hint(layer)
-                raise SettingsError(f"{layer} has no active release{hint}")
-        found = self._kv.get(layer.release(number))
-        if found is None:
-            hint = self._env_hint(layer)
-            raise SettingsError(f"{layer} has no release {number}{hint}")
-        return Release.from_json(number, found.value)
-
-    def _env_hint(self, layer: Layer) -> str:
-        """Name the other environments for an error message, if this one does not exist."""
-        if self._kv.get(layer.pointer):
-            return ""
-        missing = ReleaseReader(self._kv, [layer]).missing_env()
-        return f"; {missing.hint}" if missing.others else ""
-
-    def _pointer(self) -> tuple[Pointer, int]:
-        """Read the pointer and its mod_revision, which is 0 if nothing has been published."""
-        found = self._kv.get(self._layer.pointer)
-        revision = found.mod_revision if found else 0
-        return Pointer.from_json(found.value if found else None), revision
-
-    def _add(
-        self,
-        given: Values,
-        author: str | None,
-        comment: str,
-        based_on: int | None,
-        move: Callable[[Pointer, int], Pointer],
-        *,
-        is_new: bool = True,
-    ) -> Release:
-        """Create a release and move the pointer in one transaction.
-
-        ``is_new=False`` allows unknown names, because the model may have changed since the values
-        were first published.
-        """
-        check_size(given)
-        RESOLVED.check_absent(given)
-        values = self._model.stored_values(given)
-        if self._model.is_instance(given):
-            check_size(values)
-            self._check_references_kept(values)
-        self._check_values(stored_form(values), is_new=is_new)
-        last_stored = 0
-        while True:
-            pointer, revision = self._pointer()
-            self._check_base(pointer, based_on)
-            number = max(pointer.latest, last_stored) + 1
-            moved = move(pointer, number)
-            ended = pointer.trials_until(moved)
-            release = Release.new(number, values, _name(author), comment, ended)
-            key = self._layer.release(number)
-            txn = Txn().when(mod_revision(key) == 0).then(put(key, release.to_json()))
-            if self._commit(revision, moved, txn):
-                return release
-            last_stored = self._last_stored(number)
-
-    def _last_stored(self, first: int) -> int:
-        """Return the highest stored release number from ``first`` on, or 0.
-
-        It exceeds the pointer's ``latest`` if the pointer was deleted or overwritten by hand.
-        """
-        start, end = self._layer.release(first), prefix_end(self._layer.releases)
-        found = self._kv.range(start, end, keys_only=True)
-        return max((self._layer.release_number(kv.key) for kv in found), default=0)
-
-    def _check_base(self, pointer: Pointer, based_on: int | None) -> None:
-        """Raise SettingsError if ``based_on`` is no longer the active release."""
-        if based_on is not None and pointer.release != based_on:
-            text = f"the active release of {self._layer} is {pointer.release}, not {based_on}"
-            raise SettingsError(f"nothing was published: {text}")
-
-    def _move(self, change: Callable[[Pointer], Pointer]) -> None:
-        while True:
-            pointer, revision = self._pointer()
-            if self._commit(revision, change(pointer), Txn()):
-                return
-
-    def _commit(self, revision: int, pointer: Pointer, txn: Txn) -> bool:
-        """Commit ``txn`` and the pointer, unless that changed after ``revision``."""
-        txn = txn.when(mod_revision(self._layer.pointer) == revision)
-        txn = txn.then(put(self._layer.pointer, pointer.to_json()))
-        return (self._kv.commit(txn, retry="exactly_once")).succeeded
-
-    def _check_values(self, values: Mapping[str, Any], *, is_new: bool) -> None:
-        """Validate the values as instances will see them, merged with all other layers.
-
-        Values for the default environment are validated in every environment that inherits them.
-        Without a model, no other layer is read, so the publisher needs no access to them.
-        """
-        own, has_schema = self._layer, self._model.has_schema
-        is_inherited = has_schema and own.env == DEFAULT_ENV
-        for env in (self._other_envs() if is_inherited else []) or [own.env]:
-            parts = layers(own.app, env, self._inherits) if has_schema else (own,)
-            others = [each for each in parts if each != own]
-            releases = ReleaseReader(self._kv, others).read_active()
-            present = {layer: found for layer, (_, found) in releases.items()} | {own: values}
-            everything = merged(
-                [self._defaults, *(present[each] for each in parts if each in present)]
-            )
-            try:
-                self._model.check(everything)
-                if is_new:
-                    self._model.check_names(values, everything)
-            except SettingsError as error:
-                text = f"validation failed for environment {env!r}: {error}"
-                raise SettingsError(text) from None
-
-    def _check_references_kept(self, values: Mapping[str, Any]) -> None:
-        """Raise InvalidArgument if the values would replace a secret reference with plaintext."""
-        parts = layers(self._layer.app, self._layer.env, self._inherits)
-        releases = ReleaseReader(self._kv, parts).read_active()
-        active = (releases[each][1] for each in parts if each in releases)
-        check_references_kept(merged([self._defaults, *active]), values)
-
-    def _other_envs(self) -> list[str]:
-        start = f"{self._layer.prefix.removesuffix(f'{DEFAULT_ENV}/')}"
-        end, envs = prefix_end(start), []
-        position: str | bytes = start
-        while found := (self._kv.range(position, end, limit=1, keys_only=True)).kvs:
-            env = text_of(found[0].key).removeprefix(start).split("/")[0]
-            envs.append(env)
-            position = prefix_end(f"{start}{env}/")
-        return [env for env in envs if env != DEFAULT_ENV]
-
-
-def _name(author: str | None) -> str:
-    if author is not None:
-        return author
-    try:
-        return environment.current().username()
-    except KeyError, OSError:  # a container without a user database
-        return "unknown"
+                return self._republish(values, author, why, based_on or base)
+            except SettingsConflict:
+                continue  # With based_on, the next read raises.
 
 
 def new_releases(

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import Final, TypeAlias
 
-from ....client.recipes.configuration.release import Canary, Layer, Pointer, SettingsUser
+from ....client.recipes.configuration.release import Canary, Layer, Pointer
+from ....client.recipes.configuration.reports import SettingsUser
 from ...sentences import Sentence, say
 from ...sources.applications import Active
 

@@ -6,7 +6,8 @@ from itertools import groupby
 from typing import Final
 
 from ....client.errors import SettingsError
-from ....client.recipes.configuration.release import Layer, Pointer, SettingsUser
+from ....client.recipes.configuration.release import Layer, Pointer
+from ....client.recipes.configuration.reports import SettingsUser
 from ...sentences import say
 from ...sources.releases import ReleaseSummary
 from ...sources.versions import Versions

@@ -6,7 +6,8 @@ Only the size of the stack limits what the JSON parser accepts.
 import pytest
 
 from etcd_pinwheel import SettingsError
-from etcd_pinwheel.client.recipes.configuration.release import Pointer, Release, SettingsUser
+from etcd_pinwheel.client.recipes.configuration.release import Pointer, Release
+from etcd_pinwheel.client.recipes.configuration.reports import SettingsUser
 from etcd_pinwheel.client.recipes.discovery.catalog import _top_level_version
 
 NESTED = b"[" * 600 + b"]" * 600

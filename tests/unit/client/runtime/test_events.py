@@ -101,7 +101,7 @@ ALWAYS_SHOWN = {
 
 def emit(name):
     examples = {"str": "a", "int": 1, "float": 1.0, "Sequence[str]": ["a"], "Exception": OSError()}
-    examples |= {"BaseException": OSError(), "int | None": None}
+    examples |= {"BaseException": OSError(), "int | None": None, "Sequence[int]": [1]}
     if name == "alarm_blocks":
         examples["Exception"] = NoSpace("full", code=Code.RESOURCE_EXHAUSTED)
     function = getattr(events, name)

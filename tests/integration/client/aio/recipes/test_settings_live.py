@@ -127,7 +127,7 @@ def test_a_concurrent_change_is_not_overwritten(etcd: Any) -> None:
         with pytest.raises(SettingsError, match="active release of billing/default is 2, not 1"):
             change()
     assert releases.current().values == {"a": 2}
-    releases.promote(1, based_on=2)
+    releases.rollback(1, based_on=2)
     assert releases.current().values == {"a": 1}
 
 
@@ -158,10 +158,11 @@ def test_a_canary_reaches_some_instances(etcd: Any, direct: Client) -> None:
             return {user.instance: user.releases["billing/default"] for user in releases.users()}
 
         eventually(lambda: running() == {"web-1": 2, "web-2": 1}, WAIT_SECONDS)
-        releases.widen_trial(trial.number, percent=100)
+        releases.widen_trial(trial.number, labels={})
         second.wait_for(lambda now: now.a == 2, timeout=WAIT_SECONDS)
         releases.end_trial(trial.number)
         second.wait_for(lambda now: now.a == 1, timeout=WAIT_SECONDS)
+        releases.resume_trial(trial.number)
         releases.promote(trial.number)
         second.wait_for(lambda now: now.a == 2, timeout=WAIT_SECONDS)
         assert releases.trials() == ()

@@ -5,9 +5,10 @@ from dataclasses import dataclass
 
 import pytest
 
-from etcd_pinwheel import InvalidArgument, PermissionDenied, SettingsError
+from etcd_pinwheel import InvalidArgument, PermissionDenied, SettingsError, Txn, put
 from etcd_pinwheel.client.aio.recipes.release_search import MAX_READS
 from etcd_pinwheel.client.aio.recipes.settings import INVALID_RETRY_SECONDS
+from etcd_pinwheel.client.recipes.configuration.release import Canary, Layer, Pointer, Release
 from tests.support.client.read_costs import ReadCosts
 from tests.support.faults.simulated import PROMPT, raises_after, simulated, until
 
@@ -35,7 +36,9 @@ async def play(etcd, steps):
     prod = etcd.releases("shop", env="prod")
     for step in steps.split(", "):
         verb, value = step.split()
-        if verb == "publish":
+        if verb.startswith("old-"):
+            await play_without_records(etcd, verb.removeprefix("old-"), value)
+        elif verb == "publish":
             await prod.publish({"size": value})
         elif verb == "default":
             await etcd.releases("shop").publish({"workers": value})
@@ -48,6 +51,22 @@ async def play(etcd, steps):
         await asyncio.sleep(PROMPT)
 
 
+async def play_without_records(etcd, verb, value):
+    """Write what version 1.1 writes."""
+    layer = Layer("shop", "prod")
+    stored = await etcd.get(layer.pointer)
+    pointer, txn = Pointer.from_json(stored.value if stored else None), Txn()
+    if verb == "end_trial":
+        moved = pointer.end_trial(int(value))
+    else:
+        number = pointer.latest + 1
+        canary = Canary(number, {"zone": "a"}, 100)
+        moved = pointer.publish(number) if verb == "publish" else pointer.start_trial(canary)
+        release = Release.new(number, {"size": value}, "", "", pointer.trials_until(moved))
+        txn = txn.then(put(layer.release(number), release.to_json()))
+    await etcd.commit(txn.then(put(layer.pointer, moved.to_json())))
+
+
 async def compact(etcd):
     await etcd.put("x")
     await etcd.compact((await etcd.range("x")).revision)
@@ -56,7 +75,7 @@ async def compact(etcd):
 HISTORIES = {
     "publish 11, publish 2O, publish 3O": "rollback shop 2 --env prod",
     "publish 11, rollback 1, publish 2O": "rollback shop 3 --env prod",
-    "publish 11, promote 1, publish 2O": "rollback shop 1 --env prod",
+    "canary-b 11, publish 12, undo 3, promote 2, publish 2O": "rollback shop 2 --env prod",
     "canary-b 11, publish 2O": "rollback shop 1 --env prod",
     "canary-a 11, end_trial 2, publish 2O": "rollback shop 1 --env prod",
     "canary-b 11, promote 2, publish 2O": "rollback shop 2 --env prod",
@@ -75,9 +94,8 @@ HISTORIES = {
 @pytest.mark.parametrize("steps", HISTORIES)
 async def test_a_new_instance_gets_what_a_running_one_kept(etcd, steps, is_compacted):
     await play(etcd, "default 1, publish 10")
-    async with settings(etcd, report=is_compacted) as running:
+    async with settings(etcd, report=False) as running:
         await play(etcd, steps)
-        await asyncio.sleep(REPORTED)
         if is_compacted:
             await compact(etcd)
         async with settings(etcd) as new:
@@ -106,28 +124,44 @@ async def test_deleted_releases_and_canaries_are_skipped(etcd, steps, is_compact
         assert new.current.size == 10
 
 
+@pytest.mark.parametrize("is_compacted", [False, True])
 @pytest.mark.parametrize(
-    ("steps", "is_running", "is_compacted", "is_doubtful"),
+    "steps",
     [
-        ("canary-a 11, end_trial 2, publish 2O", False, True, True),
-        ("canary-a 11, end_trial 2, publish 2O", True, True, False),
-        ("canary-a 11, end_trial 2, publish 2O", False, False, False),
-        ("canary-a 11, end_trial 2, canary-a 2O", False, True, False),
-        ("canary-a 11, publish 12, publish 2O", False, True, False),
+        "publish 10, canary-a 11, end_trial 2, publish 2O",
+        "publish 10, canary-a 11, end_trial 2, old-publish 2O",
+        "publish 10, canary-a 11, old-end_trial 2, old-publish 2O",
+        "publish 10, old-canary 11, old-end_trial 2, old-publish 2O",
+        "publish 10, canary-a 11, end_trial 2, publish 2O, publish 2O, delete 3",
+        "publish 9, canary-a 10, promote 2, canary-a 11, end_trial 3, old-publish 2O",
+        "publish 10, canary-a 11, promote 2, undo 2, end_trial 2, publish 2O, delete 3",
+        "old-publish 10, old-canary 11, old-end_trial 2, publish 2O",
+        "old-publish 10, canary-a 11, end_trial 2, old-publish 2O",
+        "old-publish 9, old-canary 10, promote 2, old-publish 2O",
+        "old-publish 10, old-canary 11, old-publish 2O",
+        "old-publish 9, old-publish 10, old-publish 2O",
     ],
 )
-async def test_the_error_says_if_the_release_may_be_an_aborted_canary(
-    etcd, steps, is_running, is_compacted, is_doubtful
-):
-    await play(etcd, "publish 10")
-    async with settings(etcd, report=is_running):
-        await play(etcd, steps)
-        await asyncio.sleep(REPORTED)
-        if is_compacted:
-            await compact(etcd)
-        with pytest.raises(SettingsError, match="the newest valid release is") as caught:
-            await settings(etcd, start_on_last_valid=False).open()
-    assert ("may be an aborted canary" in str(caught.value)) == is_doubtful
+async def test_an_instance_never_starts_on_an_aborted_canary(etcd, steps, is_compacted):
+    await play(etcd, steps)
+    if is_compacted:
+        await compact(etcd)
+    async with settings(etcd) as new:
+        assert new.current.size == 10
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        "old-publish 10, old-canary 11, old-end_trial 2, old-publish 2O",
+        "old-publish 10, old-canary 11, old-publish 12, old-publish 2O, delete 3",
+    ],
+)
+async def test_a_release_that_may_have_been_a_canary_is_not_used(etcd, steps):
+    await play(etcd, steps)
+    await compact(etcd)
+    with pytest.raises(SettingsError, match=ORIGINAL_ERROR):
+        await settings(etcd).open()
 
 
 async def test_the_instance_warns_reports_and_follows_later_releases(etcd, logged):

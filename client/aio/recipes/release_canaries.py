@@ -1,0 +1,330 @@
+"""The methods that start, change and end canary releases."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Final, Literal
+
+from ...arguments import flag, whole_number
+from ...errors import CanaryEnded, CanaryRejected, InvalidArgument, SettingsConflict, SettingsError
+from ...operations.txn import Txn, put
+from ...recipes.configuration.canary_history import Rollout
+from ...recipes.configuration.model import Values
+from ...recipes.configuration.reach import Reach
+from ...recipes.configuration.release import (
+    Canary,
+    CanaryEvent,
+    Pointer,
+    Release,
+    check_trial,
+    timestamp,
+)
+from ...recipes.configuration.release_state import BasedOn, CanaryChange, Head
+from ...recipes.configuration.reports import Audience
+from ...recipes.configuration.resolved_secrets import RESOLVED
+from ...runtime import events
+from .release_reports import AudienceSearch
+from .release_writer import AsyncReleaseWriter, author_name
+
+MAX_NAMED_INSTANCES: Final = 5
+
+
+class AsyncReleaseCanaries(AsyncReleaseWriter):
+    """The part of :class:`AsyncReleases` that manages canaries."""
+
+    async def reach(
+        self,
+        number: int | None = None,
+        *,
+        labels: Mapping[str, str] | None = None,
+        percent: float | None = None,
+    ) -> Reach:
+        """Count the running instances that a canary selects, or would select. Changes nothing.
+
+        Args:
+            number: The release number of a running canary. None stands for the canary that
+                :meth:`start_trial` would start next.
+            labels: Labels to assume. None keeps those of the canary, or matches every instance.
+            percent: A percentage to assume. None keeps that of the canary, or is 100.
+
+        Returns:
+            The counts. They are exact only with permission to read all of ``settings/``.
+
+        Raises:
+            CanaryEnded: The release is not a running canary.
+            InvalidArgument: ``labels`` or ``percent`` is invalid.
+        """
+        head = await self._head()
+        if number is None:
+            canary = Canary(head.pointer.latest + 1, {}, 100)
+        else:
+            canary = await self._running(head, whole_number("number", number, 1))
+        canary = _with_limits(canary, labels, percent)
+        audience = await self._audience(head)
+        return audience.reach(head.pointer.start_trial(canary), canary.release)
+
+    async def start_trial(
+        self,
+        values: Values,
+        *,
+        labels: Mapping[str, str] | None = None,
+        percent: float = 100,
+        author: str | None = None,
+        comment: str = "",
+        based_on: BasedOn = None,
+    ) -> Release:
+        """Publish a canary release, which only some instances use.
+
+        Args:
+            values: The complete settings for this application and environment, as a mapping or
+                an instance of the model. See :meth:`publish`.
+            labels: Labels that an instance must all have to take part. None matches every instance.
+            percent: The percentage of matching instances that take part, above 0 and up to 100.
+                The selection is deterministic.
+            author: The author to record. None uses this process's user name.
+            comment: A description of the change.
+            based_on: A token from :meth:`state`, or the number of the release that must be active.
+                None skips the check.
+
+        Returns:
+            The new release. Its ``reach`` counts the selected instances, and is also logged.
+
+        Raises:
+            SettingsConflict: The state does not match ``based_on``.
+            SettingsError: The values fail validation.
+            InvalidArgument: ``values``, ``labels`` or ``percent`` is invalid.
+        """
+        limits = check_trial(1, labels, percent)
+        RESOLVED.check_arguments(labels=labels)
+        stored = await self._validated(values)
+        # Reports are read first, so that no read can fail once the canary is running.
+        audience = await self._audience(await self._head(based_on))
+
+        def move(pointer: Pointer, number: int) -> Pointer:
+            return pointer.start_trial(replace(limits, release=number))
+
+        release, pointer = await self._add(stored, author, comment, based_on, move)
+        return replace(release, reach=self._log_reach(audience, pointer, release.number))
+
+    async def widen_trial(
+        self,
+        number: int,
+        *,
+        labels: Mapping[str, str] | None = None,
+        percent: float | None = None,
+        based_on: BasedOn = None,
+    ) -> CanaryChange:
+        """Change which instances use a running canary. A limit that is not passed stays.
+
+        Args:
+            number: The canary's release number.
+            labels: Labels that replace the current ones. ``{}`` removes them, and None keeps them.
+            percent: The percentage of matching instances that take part. Raising it keeps the
+                instances that were already selected. None keeps the current one.
+            based_on: A token from :meth:`state`, or the number of the release that must be active.
+                None skips the check.
+
+        Returns:
+            The new limits. Their ``reach`` counts the selected instances, and is also logged.
+
+        Raises:
+            CanaryEnded: The release is not a running canary.
+            SettingsConflict: The state does not match ``based_on``.
+            SettingsError: The release does not exist.
+            InvalidArgument: ``labels`` or ``percent`` is invalid, or neither is passed.
+        """
+        if labels is None and percent is None:
+            raise InvalidArgument(
+                "labels or percent is required; labels={}, percent=100 selects all instances"
+            )
+        RESOLVED.check_arguments(labels=labels)
+        await self.get(whole_number("number", number, 1))
+        while True:
+            head = await self._head(based_on)
+            canary = _with_limits(await self._running(head, number), labels, percent)
+            audience = await self._audience(head)
+            moved = head.pointer.start_trial(canary)
+            if after := await self._move(head, moved, Txn()):
+                return CanaryChange(canary, after.token, self._log_reach(audience, moved, number))
+
+    async def promote(
+        self,
+        number: int,
+        *,
+        force: bool = False,
+        author: str | None = None,
+        based_on: BasedOn = None,
+    ) -> CanaryChange:
+        """Activate a running canary's release for all instances, and record that in the history.
+
+        This also ends the canaries of earlier releases.
+
+        Args:
+            number: The canary's release number. If that release is active, nothing changes.
+            force: Whether to promote even if selected instances have rejected the release.
+            author: The author to record. None uses this process's user name.
+            based_on: A token from :meth:`state`, or the number of the release that must be active.
+                None skips the check.
+
+        Returns:
+            The canary, and the other canaries that ended.
+
+        Raises:
+            CanaryRejected: A selected instance reports that it could not apply the release.
+            CanaryEnded: The release is not a running canary. Use :meth:`rollback` instead.
+            SettingsConflict: The state does not match ``based_on``.
+            SettingsError: The release does not exist.
+        """
+        flag("force", force)
+        await self.get(whole_number("number", number, 1))
+        while True:
+            head = await self._head(based_on)
+            if head.pointer.release == number and not head.pointer.canary(number):
+                return CanaryChange(None, head.token)
+            canary = await self._running(head, number)
+            if not force:
+                audience = await self._audience(head)
+                self._check_accepted(audience.reach(head.pointer, number), number)
+            moved = head.pointer.publish(number)
+            ended = tuple(each for each in head.pointer.trials_until(moved) if each != canary)
+            record = await self._record(head, "promoted", canary, author, ended)
+            if after := await self._move(head, moved, Txn().then(put(*record))):
+                self._log_ended(number, ended)
+                return CanaryChange(canary, after.token, ended_trials=ended)
+
+    async def end_trial(
+        self, number: int, *, author: str | None = None, based_on: BasedOn = None
+    ) -> CanaryChange:
+        """Abort a canary, and record that in the history.
+
+        Its instances return to the active release, unless they are in another canary.
+
+        Args:
+            number: The canary's release number. If it is not running, nothing changes.
+            author: The author to record. None uses this process's user name.
+            based_on: A token from :meth:`state`, or the number of the release that must be active.
+                None skips the check.
+
+        Returns:
+            The canary, which is None if it was not running.
+
+        Raises:
+            SettingsConflict: The state does not match ``based_on``.
+        """
+        whole_number("number", number, 1)
+        while True:
+            head = await self._head(based_on)
+            if (canary := head.pointer.canary(number)) is None:
+                if number == head.pointer.release:  # The caller may believe that it is gone.
+                    reason = f"release {number} is active, not a canary; roll back to withdraw it"
+                    events.settings_doubtful(f"end_trial of {self._layer}", reason)
+                return CanaryChange(None, head.token)
+            record = await self._record(head, "aborted", canary, author)
+            moved = head.pointer.end_trial(number)
+            if after := await self._move(head, moved, Txn().then(put(*record))):
+                return CanaryChange(canary, after.token)
+
+    async def resume_trial(
+        self, number: int, *, author: str | None = None, based_on: BasedOn = None
+    ) -> CanaryChange:
+        """Undo :meth:`end_trial`, if nothing has changed since. The canary gets its limits back.
+
+        A canary holds complete settings, so on top of a later release it would revert that release
+        on its instances.
+
+        Args:
+            number: The canary's release number.
+            author: The author to record. None uses this process's user name.
+            based_on: A token from :meth:`state`, or the number of the release that must be active.
+                None skips the check.
+
+        Returns:
+            The canary. Its ``reach`` counts the selected instances, and is also logged.
+
+        Raises:
+            SettingsConflict: Anything has changed since the canary was aborted, or the state does
+                not match ``based_on``.
+            SettingsError: The release does not exist, or the history records no abort of it.
+        """
+        await self.get(whole_number("number", number, 1))
+        while True:
+            head = await self._head(based_on)
+            rollout = await self._rollout(number)
+            refusal = f"cannot resume canary {number} of {self._layer}"
+            if head.pointer.canary(number):
+                raise SettingsError(f"{refusal}: it is running")
+            if (abort := rollout.last("aborted")) is None:
+                raise SettingsError(f"{refusal}: no abort is recorded; start a new canary")
+            if rollout.revision != head.revision:
+                raise SettingsConflict(
+                    f"{refusal}: the releases have changed since it was aborted"
+                    f" ({head.describe()}); start a new canary"
+                )
+            audience = await self._audience(head)
+            record = await self._record(head, "resumed", abort.canary, author)
+            moved = head.pointer.resume([abort.canary])
+            if after := await self._move(head, moved, Txn().then(put(*record))):
+                reach = self._log_reach(audience, moved, number)
+                return CanaryChange(abort.canary, after.token, reach)
+
+    async def _running(self, head: Head, number: int) -> Canary:
+        """Return a running canary. Raises CanaryEnded."""
+        if canary := head.pointer.canary(number):
+            return canary
+        abort = (await self._rollout(number)).last("aborted")
+        why = f"{abort.author} aborted it" if abort else head.describe()
+        raise CanaryEnded(
+            f"release {number} of {self._layer} is not a running canary ({why});"
+            " start a new canary, or roll back to that release to activate its values"
+        )
+
+    def _check_accepted(self, reach: Reach, number: int) -> None:
+        if not reach.rejected_by:
+            return
+        names = list(dict.fromkeys(reach.rejected_by))  # Worker processes share a name.
+        more = ", ..." if len(names) > MAX_NAMED_INSTANCES else ""
+        raise CanaryRejected(
+            f"release {number} of {self._layer} was rejected by {len(reach.rejected_by)} of"
+            f" {reach.selected} selected instances: {', '.join(names[:MAX_NAMED_INSTANCES])}{more};"
+            " see users() for the errors, and call end_trial() or pass force=True"
+        )
+
+    async def _audience(self, head: Head) -> Audience:
+        return await AudienceSearch(self._kv, self._layer).run(head.pointer)
+
+    def _log_reach(self, audience: Audience, pointer: Pointer, number: int) -> Reach:
+        reach = audience.reach(pointer, number)
+        events.settings_canary(self._layer.app, self._layer.env, number, str(reach))
+        if reach.selects_none:
+            reason = f"it {reach}; check the labels, or raise percent"
+            events.settings_doubtful(f"canary {number} of {self._layer}", reason)
+        return reach
+
+    async def _rollout(self, number: int) -> Rollout:
+        return Rollout.parse(await self._kv.get(self._layer.rollout(number)))
+
+    async def _record(
+        self,
+        head: Head,
+        action: Literal["promoted", "aborted", "resumed"],
+        canary: Canary,
+        author: str | None,
+        ended: Sequence[Canary] = (),
+    ) -> tuple[str, str]:
+        """Return the key and value that add an event to a canary's record.
+
+        The record changes only with the pointer, so the comparison with ``head`` also guards it.
+        """
+        RESOLVED.check_arguments(author=author)
+        previous = head.pointer.release
+        event = CanaryEvent(action, canary, author_name(author), timestamp(), previous, (*ended,))
+        rollout = await self._rollout(canary.release)
+        return self._layer.rollout(canary.release), rollout.json_with(event)
+
+
+def _with_limits(canary: Canary, labels: Mapping[str, str] | None, percent: float | None) -> Canary:
+    """Replace the limits that are not None. Raises InvalidArgument."""
+    return check_trial(
+        canary.release,
+        canary.labels if labels is None else labels,
+        canary.percent if percent is None else percent,
+    )
