@@ -40,6 +40,17 @@ def write_atomically(path: Path, data: bytes, *, mode: int = 0o600) -> None:
         raise
 
 
+def create_private(path: str, flags: int) -> int:
+    """Open a file, which only its owner can read if it is new. An ``opener`` for :func:`open`."""
+    return os.open(path, flags, 0o600)
+
+
+def write_private(path: Path, data: bytes) -> None:
+    """Write a file, which only its owner can read if it is new. It is not atomic or durable."""
+    with open(path, "wb", opener=create_private) as file:
+        file.write(data)
+
+
 def move(source: Path, target: Path) -> None:
     """Rename ``source`` over ``target`` atomically.
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal, TypeAlias, get_args
 
-from ..base.files import write_atomically
+from ..base.files import create_private, write_atomically
 from ..base.text.nesting import parse_json
 from ..client.arguments import revision
 from ..client.platforms import state_directory
@@ -81,7 +81,7 @@ class NotesFile:
         try:
             self.path.parent.mkdir(parents=True, exist_ok=True)
             # Reopen the file each time, because another console may have replaced it.
-            with self.path.open("a", encoding="utf-8") as file:
+            with open(self.path, "a", encoding="utf-8", opener=create_private) as file:
                 file.write(_encode(line))
         except OSError as error:
             self._disable(error)
@@ -91,7 +91,7 @@ class NotesFile:
         encoded = list(map(_encode, lines))
         self.length = len(encoded)
         try:
-            write_atomically(self.path, "".join(encoded).encode(), mode=0o666)
+            write_atomically(self.path, "".join(encoded).encode())
         except OSError as error:
             self._disable(error)
 

@@ -21,6 +21,7 @@ lazy import tempfile
 
 from .memory_files import memory_file, pipe_file
 from .text_files import decode_text, read_limited
+lazy from ..files import write_private
 
 _BLOCK: Final = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----(.+?)-----END \1-----", re.DOTALL)
 _END: Final = re.compile(rb"-----END [^-]+-----")
@@ -242,7 +243,7 @@ def _temporary_file(data: bytes) -> Iterator[str]:
     """Yield the path of a file that only this user can read."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "pem")
-        path.write_bytes(data)
+        write_private(path, data)
         yield os.fspath(path)
 
 

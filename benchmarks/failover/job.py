@@ -15,6 +15,8 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+from ...base.files import write_private
+
 READY, BEGIN, DONE, STOP, AUDIT = "ready", "begin", "done", "stop", "audit"
 TRACEBACK_FILE = "traceback"
 """The file, next to the job's, in which a worker that fails saves its traceback."""
@@ -68,7 +70,7 @@ class Job:
         return range(self.worker, self.clients, self.workers)
 
     def save(self, path: Path) -> None:
-        path.write_text(json.dumps(asdict(self), default=str))
+        write_private(path, json.dumps(asdict(self), default=str).encode())  # It has credentials.
 
     @classmethod
     def load(cls, path: Path) -> Job:

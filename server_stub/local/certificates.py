@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, TypedDict
 
+from ...base.files import write_private
 from ..extras import how_to_install
 from .errors import LocalMemberError
 lazy from ..self_signed import generate_chain
@@ -41,7 +42,7 @@ class Certificates:
         self.delete = weakref.finalize(self, shutil.rmtree, directory, ignore_errors=True)
         ca, cert, key = paths = [directory / f"{name}.pem" for name in ("ca", "cert", "key")]
         for path, content in zip(paths, contents, strict=True):
-            path.write_bytes(content)
+            write_private(path, content)
 
         self.client_settings = ClientSettings(ca=str(ca))
         self.flags = [f"--cert-file={cert}", f"--key-file={key}"]

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from ...base import environment
-from ...base.files import move, sync_directory
+from ...base.files import create_private, move, sync_directory
 from ...base.text.escaping import escape_line
 from ...protos import raftpb
 from ..bbolt.reader import BboltDamaged
@@ -257,7 +257,7 @@ def copy_checked(source: Path, target: Path, *, skip_hash_check: bool = False) -
     """
     with _reporting("read", source):
         file = source.open("rb")
-    with file, _reporting("write", target), target.open("xb") as copy:
+    with file, _reporting("write", target), open(target, "xb", opener=create_private) as copy:
         size_bytes = os.fstat(file.fileno()).st_size
         has_digest = _has_digest(source, size_bytes, skip_hash_check)
         found = _copy(file, copy, size_bytes - DIGEST_BYTES * has_digest)

@@ -10,6 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from ....base.files import write_private
 from ....client.platforms import ALWAYS_HAS_DESKTOP
 
 REDIRECT_PAGE: Final = """<!doctype html>
@@ -28,7 +29,7 @@ def opened(url: str) -> Iterator[None]:
     """
     with TemporaryDirectory(prefix="pinwheel-") as directory:  # mode 0700
         page = Path(directory) / "console.html"
-        page.write_text(REDIRECT_PAGE.format(url=escape(url)), encoding="utf-8")
+        write_private(page, REDIRECT_PAGE.format(url=escape(url)).encode())
         # With some browsers, webbrowser.open blocks until the browser exits.
         thread = threading.Thread(target=webbrowser.open, args=(page.as_uri(),), daemon=True)
         thread.start()
