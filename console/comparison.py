@@ -1,11 +1,13 @@
 """Line-based diffs of two texts. No I/O."""
 
 import json
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from difflib import SequenceMatcher
 from itertools import takewhile
 from typing import Any, Final, TypeAlias
 
+from ..client.recipes.configuration.masking import DOTS
 from .values import json_in
 
 MAX_LINES: Final = 2_000
@@ -15,6 +17,23 @@ GAP: Final = "⋯"
 
 Line: TypeAlias = tuple[str, str]
 """A sign and a line. The sign is ``-`` if removed, ``+`` if added, and a space if unchanged."""
+
+
+class NumberedSecrets:
+    """Replacements that differ for different secrets, so that a masked diff marks a changed one."""
+
+    _NUMBERED: Final = re.compile(rf"{DOTS}<\d+>")
+
+    def __init__(self) -> None:
+        self._numbers: dict[str, int] = {}
+
+    def cover(self, secret: str) -> str:
+        """Return dots with the secret's number."""
+        return f"{DOTS}<{self._numbers.setdefault(secret, len(self._numbers))}>"
+
+    def without_numbers(self, lines: Iterable[Line]) -> list[Line]:
+        """Return the lines of a diff with plain dots."""
+        return [(sign, self._NUMBERED.sub(DOTS, text)) for sign, text in lines]
 
 
 def compare(before: str, after: str) -> list[Line]:

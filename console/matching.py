@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal, TypeAlias
 
-from .masking import DOTS
+from ..client.recipes.configuration.masking import DOTS
 
 Kind: TypeAlias = Literal[
     "application", "setting", "service", "instance", "settings-instance", "member", "prefix", "key"

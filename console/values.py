@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias
 
 from ..base.text.nesting import parse_json
-from .masking import Masker
+from ..client.recipes.configuration.masking import DOTS, Masker
 
 SHOWN_BYTES: Final = 64 << 10
 """The most bytes of a value that are shown. The complete value can be downloaded."""
@@ -103,9 +103,19 @@ def masked_short(key: bytes, value: bytes, mask: Masker, max_length: int = 200) 
     name, start = key.decode(errors="replace"), value[:_SUMMARIZED_BYTES]
     text = text_in(start, is_cut=True)
     if text is None:
-        return mask(name, short(value, max_length))
+        summary = short(value, max_length)
+        is_dump = not value.startswith(KUBERNETES)
+        return DOTS if is_dump and has_binary_secret(name, start, mask) else mask(name, summary)
     # Masking comes first, because truncating or flattening a value can hide that it is a secret.
     return short(mask(name, text).encode(), max_length)
+
+
+def has_binary_secret(name: str, value: bytes, mask: Masker) -> bool:
+    """Return whether the text in a binary value has a secret, which a hex dump would show."""
+    # Without NULs, the ASCII characters of UTF-16 form words.
+    start = value[:_HEX_BYTES]
+    texts = (each.decode(errors="replace") for each in (start, start.replace(b"\0", b"")))
+    return any(mask(name, text) != text for text in texts)
 
 
 def _short(value: object) -> str:

@@ -5,6 +5,7 @@ from typing import Any
 
 import click
 
+from ...client.recipes.configuration.masking import mask
 from ...client.recipes.discovery.catalog import Catalog, Change, Registration
 from ...client.recipes.discovery.formats import FORMATS, format_of
 from ...client.recipes.discovery.instance import check_service
@@ -90,8 +91,8 @@ def _instance_table(
     header = ("id", "address", "weight", "version", "revision", "labels")
     rows = [
         (
-            each.instance.id,
-            each.instance.address,
+            mask("", each.instance.id),
+            mask("", each.instance.address),
             each.instance.weight,
             each.version,
             each.revision,
@@ -117,6 +118,7 @@ def _format_change(change: Change) -> str:
     each = change.registration
     instance = each.instance
     name = "" if instance.id == instance.address else instance.id
-    fields = (name, instance.address, f"weight {instance.weight}", each.version, each.shown_labels)
+    name, address = mask("", name), mask("", instance.address)
+    fields = (name, address, f"weight {instance.weight}", each.version, each.shown_labels)
     details = "  ".join(filter(None, fields))
     return one_line(f"{clock()}  {change.event:<10}  {each.service}  {details}")

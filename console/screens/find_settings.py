@@ -1,16 +1,16 @@
 """Settings as entries for Find, with the titles and secrets that their models declare. No I/O."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ...client.recipes.configuration.masking import DOTS
 from ...client.recipes.configuration.release import Layer, Release
 from ...client.recipes.configuration.values import DEFAULT_ENV
-from ..masking import DOTS
 from ..matching import Attribute, Entry
 from ..sources.catalog import value_text
 from .settings.described import Description, description_of
-from .settings.redaction import is_secret
+from .settings.redaction import is_secret, secret_paths
 from .settings.typed import ABSENT, leaves
 
 
@@ -31,10 +31,13 @@ class ModelIndexer:
         values = {each.number: leaves(each.values) for each in releases}
         current = values.pop(active, {})
         declared = dict.fromkeys(description.settings if description else (), ABSENT)
-        entries = [_entry(layer, description, *each, {}) for each in (declared | current).items()]
+        secrets = secret_paths(description, *(each.values for each in releases))
+        entries = [
+            _entry(layer, description, secrets, *each, {}) for each in (declared | current).items()
+        ]
         for number, canary in values.items():
             entries += [
-                _entry(layer, description, path, value, {"release": str(number)})
+                _entry(layer, description, secrets, path, value, {"release": str(number)})
                 for path, value in canary.items()
                 if path not in current or value_text(value) != value_text(current[path])
             ]
@@ -44,6 +47,7 @@ class ModelIndexer:
 def _entry(
     layer: Layer,
     description: Description | None,
+    secrets: Container[str],
     path: str,
     value: object,
     options: Mapping[str, str],
@@ -53,6 +57,7 @@ def _entry(
         attributes.append(("title", description.of(path).label))
     text = ""
     if value is not ABSENT:
-        text = DOTS if is_secret(path, description, value) else value_text(value)
+        is_hidden = path in secrets or is_secret(path, description, value)
+        text = DOTS if is_hidden else value_text(value)
         attributes.append(("value", text))
     return Entry("setting", path, str(layer), attributes, text, {"setting": path, **options})

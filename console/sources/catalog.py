@@ -9,12 +9,13 @@ from typing import Any, Final, Protocol
 
 from ...client.errors import SettingsError
 from ...client.keys import bytes_of
+from ...client.recipes.configuration.masking import mask
+from ...client.recipes.configuration.redaction import looks_secret
 from ...client.recipes.configuration.release import Layer, Release
 from ...client.recipes.discovery.catalog import Registration, read_registration
 from ...client.recipes.discovery.formats import Format, format_of
 from ...client.results import KeyValue
 from ..key_range import KeyRange
-from ..masking import looks_secret, mask
 from ..matching import Attribute, Entry
 from ..names import folder_name
 from ..notes import Notes

@@ -12,9 +12,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, NamedTuple, TypeAlias
 
+from ...client.recipes.configuration.masking import mask
 from ...client.recipes.lock_queue import SHARED
 from ...client.results import KeyValue
-from ..masking import mask
 from ..names import folder_name, key_of, name_of
 from ..values import masked_short
 

@@ -7,9 +7,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final, Literal, TypeAlias
 
+from ...client.recipes.configuration.masking import mask
 from ...client.results import KeyValue
 from ..key_range import KeyRange
-from ..masking import mask
 from ..matching import Entry, Query, Result
 from ..names import BadName, key_of, name_of
 from ..notes import Notes

@@ -89,7 +89,7 @@ def trial(
         comment=comment or "",
     )
     if checks.dry_run:
-        _report_planned_canary(session, releases, release, labels, percent)
+        _report_planned_canary(session, checks, releases, release, labels, percent)
     else:
         _report_canary(session, release.number, labels, percent)
 
@@ -120,7 +120,7 @@ def widen(
     releases.validate(number)
     releases.widen_trial(number, labels=labels, percent=percent)
     if checks.dry_run:
-        _report_planned_canary(session, releases, releases.get(number), labels, percent)
+        _report_planned_canary(session, checks, releases, releases.get(number), labels, percent)
     else:
         _report_canary(session, number, labels, percent)
 
@@ -138,7 +138,14 @@ def promote(session: Session, app: str, number: int, env: str, checks: Checks) -
     before = releases.trials()
     if checks.dry_run:
         ended = [canary for canary in before if canary.release < number]
-        report_dry_run(session.out, active_values(releases), releases.get(number), "active", ended)
+        report_dry_run(
+            session.out,
+            checks.masking,
+            active_values(releases),
+            releases.get(number),
+            "active",
+            ended,
+        )
         return
     releases.promote(number)
     remaining = {number, *(canary.release for canary in releases.trials())}
@@ -172,13 +179,14 @@ def _report_canary(
 
 def _report_planned_canary(
     session: Session,
+    checks: Checks,
     releases: CheckedReleases,
     release: Release,
     labels: Mapping[str, str],
     percent: float,
 ) -> None:
     state = f"a canary on {canary_scope(labels, percent)}"
-    report_dry_run(session.out, active_values(releases), release, state)
+    report_dry_run(session.out, checks.masking, active_values(releases), release, state)
 
 
 COMMANDS: Final = (trial, widen, promote, end_trial)

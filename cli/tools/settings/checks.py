@@ -1,31 +1,26 @@
-"""``--model`` and ``--dry-run``, for the ``settings`` commands that give instances new values."""
+"""Validation and ``--dry-run``, for the ``settings`` commands that give instances new values."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import wraps
 from typing import Any, Final
 
 import click
 
-from ....base.extras import install
+from ....client.errors import SettingsError
 from ....client.operations.txn import Txn
 from ....client.recipes.configuration.files import read_defaults
 from ....client.recipes.configuration.model import StoredModel
+from ....client.recipes.configuration.redaction import SettingsMask
 from ....client.recipes.configuration.release import Pointer
 from ....client.sync.recipe_core import core_of
 from ....client.sync.recipes.releases import Releases
-from ...exits import BadArguments, Failure
+from ...exits import BadArguments
 from ...session import Session
 from ..screen import wants_json
+from .masking import Masking, with_masking
 
 _OPTIONS: Final = (
-    click.option(
-        "--model",
-        "models",
-        multiple=True,
-        metavar="APP=MODULE:CLASS",
-        help="Validate an application's settings with its model. Repeatable.",
-    ),
     click.option(
         "--inherits",
         multiple=True,
@@ -43,10 +38,24 @@ _OPTIONS: Final = (
 class Checks:
     """The flags that check a change before it takes effect."""
 
-    model: type[Any] | None
+    masking: Masking
     inherits: Sequence[str]
     defaults: str | None
     dry_run: bool
+
+
+class _MaskingModel(StoredModel):
+    """A model whose errors have no secrets, although a validator may quote any value."""
+
+    def __init__(self, model: type[Any] | None) -> None:
+        super().__init__(model or dict)
+        self._mask = SettingsMask(model)
+
+    def check(self, values: Mapping[str, Any]) -> None:
+        try:
+            super().check(values)
+        except SettingsError as error:
+            raise SettingsError(self._mask.quotes([values]).redact(str(error))) from None
 
 
 class CheckedReleases(Releases):
@@ -54,7 +63,7 @@ class CheckedReleases(Releases):
 
     def __init__(self, session: Session, app: str, env: str, checks: Checks) -> None:
         wants_json(session.out)  # reject an unsupported format before changing anything
-        model, defaults = StoredModel(checks.model or dict), read_defaults(checks.defaults)
+        model, defaults = _MaskingModel(checks.masking.model), read_defaults(checks.defaults)
         super().__init__(core_of(session.etcd), app, env, checks.inherits, defaults, model)
         self._dry_run = checks.dry_run
 
@@ -74,29 +83,16 @@ def with_checks(command: Callable[..., None]) -> Callable[..., None]:
     @wraps(command)
     def run(
         *,
-        app: str,
-        models: Sequence[str],
+        masking: Masking,
         inherits: Sequence[str],
         defaults: str | None,
         dry_run: bool,
         **others: Any,
     ) -> None:
-        if not models and (inherits or defaults is not None):
+        if masking.model is None and (inherits or defaults is not None):
             raise BadArguments("--inherits and --defaults require --model")
-        model = _load_model(app, models) if models else None
-        command(app=app, checks=Checks(model, inherits, defaults, dry_run), **others)
+        command(checks=Checks(masking, inherits, defaults, dry_run), **others)
 
     for option in reversed(_OPTIONS):
         option(run)
-    return run
-
-
-def _load_model(app: str, specs: Sequence[str]) -> type[Any]:
-    try:
-        from ..models import load_models
-    except ModuleNotFoundError as missing:
-        raise Failure(f"--model requires pydantic: {install('settings')}") from missing
-    models = load_models(specs)
-    if app not in models:  # A misspelled name must not turn the validation off.
-        raise BadArguments(f"no --model is for {app!r}; got {', '.join(map(repr, models))}")
-    return models[app]
+    return with_masking(run)

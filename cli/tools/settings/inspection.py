@@ -1,6 +1,6 @@
 """The ``settings`` commands that only read from etcd."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -8,11 +8,19 @@ from typing import Any, Final
 
 import click
 
-from ....client.errors import SettingsError
+from ....client.errors import InvalidArgument, PermissionDenied, SettingsError
 from ....client.formats.suffixes import Format, format_of
 from ....client.keys import prefix_end, text_of
 from ....client.recipes.configuration.file_options import FileOptions
-from ....client.recipes.configuration.release import ROOT, Canary, Layer, Pointer, Release, layers
+from ....client.recipes.configuration.release import (
+    ROOT,
+    Canary,
+    Layer,
+    Pointer,
+    Release,
+    SettingsUser,
+    layers,
+)
 from ....client.sync.client import Client
 from ....client.sync.recipes.release_reader import newest_releases
 from ...exits import BadArguments
@@ -31,6 +39,7 @@ from .arguments import (
 )
 from .files import format_option, read_file, save_file, with_file_options
 from .lines import value_lines
+from .masking import Masking, with_masking
 from .reports import ACTIVE_STATE, report_differences
 
 CURRENT: Final = "current"
@@ -76,6 +85,7 @@ def _layers(etcd: Client) -> Iterator[tuple[str, str]]:
 )
 @click.option("--save", metavar="FILE", help="Write the settings to a file.")
 @format_option
+@with_masking
 @with_session
 def show(
     session: Session,
@@ -84,8 +94,12 @@ def show(
     number: int | None,
     save: str | None,
     file_format: Format | None,
+    masking: Masking,
 ) -> None:
-    """Print the settings of APP, without those that it inherits."""
+    """Print the settings of APP, without those that it inherits.
+
+    Secrets are masked, except with --show-secrets, --save or -w json.
+    """
     if file_format is not None and save is None:
         raise BadArguments("--format requires --save")
     release = find_release(session, app, env, number)
@@ -96,7 +110,7 @@ def show(
     elif wants_json(session.out):
         session.out.json(asdict(release))
     else:
-        for line in value_lines(release.values):
+        for line in value_lines(masking.values(release.values)):
             session.out.line(one_line(line))
 
 
@@ -105,8 +119,11 @@ def show(
 @env_option
 @click.option("--limit", default=20, show_default=True, help="The maximum number of releases.")
 @require_env_option
+@with_masking
 @with_session
-def history(session: Session, app: str, env: str, limit: int, require_env: bool) -> None:
+def history(
+    session: Session, app: str, env: str, limit: int, require_env: bool, masking: Masking
+) -> None:
     """List the releases of APP, including canaries, newest first."""
     if limit < 0:
         raise BadArguments(f"--limit must not be negative; got {limit}")
@@ -124,13 +141,14 @@ def history(session: Session, app: str, env: str, limit: int, require_env: bool)
             [each | {"values": None} if each["number"] in unreadable else each for each in objects]
         )
         return
+    masked = masking.messages(each.values for each in found)
     rows = [
         (
             each.number,
             states.get(each.number, ""),
             each.time[:16].replace("T", " "),
             each.author,
-            each.comment,
+            masked(each.comment),
         )
         for each in found
     ]
@@ -181,9 +199,16 @@ def _canary_states(
 @click.argument("after")
 @env_option
 @with_file_options
+@with_masking
 @with_session
 def diff(
-    session: Session, app: str, before: str, after: str, env: str, options: FileOptions
+    session: Session,
+    app: str,
+    before: str,
+    after: str,
+    env: str,
+    options: FileOptions,
+    masking: Masking,
 ) -> None:
     """Print the settings that differ between BEFORE and AFTER.
 
@@ -201,7 +226,7 @@ def diff(
             return read_file(word, options)
         return find_release(session, app, *release).values
 
-    report_differences(session.out, values(before), values(after))
+    report_differences(session.out, masking, values(before), values(after))
 
 
 def _release_named(word: str, env: str, options: FileOptions) -> tuple[str, int | None] | None:
@@ -218,25 +243,48 @@ def _release_named(word: str, env: str, options: FileOptions) -> tuple[str, int 
 @app_argument
 @env_option
 @require_env_option
+@with_masking
 @with_session
-def users(session: Session, app: str, env: str, require_env: bool) -> None:
+def users(session: Session, app: str, env: str, require_env: bool, masking: Masking) -> None:
     """List the running instances of APP, with the releases that each one uses."""
     check_env(session, app, env, required=require_env)
     found = releases_of(session, app, env).users()
     if wants_json(session.out):
         session.out.json([asdict(each) for each in found])
         return
+    masked = masking.messages(_quotable_values(session.etcd, app, env, found))
     rows = [
         (
             each.instance,
             " ".join(f"{layer}:{number}" for layer, number in each.releases.items()),
             "cache file" if each.source == "copy" else each.source,
-            each.trouble,
+            masked(each.trouble),
         )
         for each in found
     ]
     empty = f"{app!r} has no running instances in {env!r}."
     table(session.out, ("instance", "releases", "source", "error"), rows, empty=empty)
+
+
+def _quotable_values(
+    etcd: Client, app: str, env: str, found: Sequence[SettingsUser]
+) -> Iterator[Mapping[str, Any]]:
+    """Yield the settings that instances' errors may quote: active, canary and in use."""
+    in_use = {pair for user in found if user.trouble for pair in user.releases.items()}
+    if not any(user.trouble for user in found):
+        return
+    for name in {*map(str, layers(app, env, ())), *(name for name, _ in in_use)}:
+        layer_app, _, layer_env = name.partition("/")
+        # An unreadable release must not hide the errors, which are masked by their form anyway.
+        with suppress(SettingsError, PermissionDenied, InvalidArgument):
+            releases = etcd.releases(layer_app, dict, env=layer_env)
+            if active := releases.current():
+                yield active.values
+            numbers = {canary.release for canary in releases.trials()}
+            for number in numbers | {
+                number for layer, number in in_use if layer == name and number
+            }:
+                yield releases.get(number).values
 
 
 COMMANDS: Final = (list_, show, history, diff, users)

@@ -67,7 +67,7 @@ def publish(
     check_env(session, app, env, required=require_env)
     before = active_values(releases)
     release = releases.publish(values, author=author, comment=comment or "", based_on=based_on)
-    report_published(session.out, before, release, dry_run=checks.dry_run)
+    report_published(session.out, before, release, checks)
 
 
 @click.command(cls=Verb, short_help="Copy settings from one environment to another.")
@@ -137,7 +137,7 @@ def copy(
         created = f"{app!r} had no releases in {target!r}, so this {verb} the environment"
         missing = ReleaseReader(session.etcd, [Layer(app, target)]).missing_env()
         stderr.warning(f"{created}; other {missing.hint}")
-    report_published(session.out, before, release, dry_run=checks.dry_run)
+    report_published(session.out, before, release, checks)
 
 
 @click.command(cls=Verb, short_help="Roll back to an earlier release.")
@@ -161,7 +161,7 @@ def rollback(
     releases = CheckedReleases(session, app, env, checks)
     before = active_values(releases)
     release = releases.rollback(number, author=author, comment=comment)
-    report_published(session.out, before, release, dry_run=checks.dry_run)
+    report_published(session.out, before, release, checks)
 
 
 COMMANDS: Final = (publish, copy, rollback)

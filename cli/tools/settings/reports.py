@@ -9,29 +9,32 @@ from ....client.recipes.configuration.values import differences
 from ...output.output import Output
 from ...output.quoting import one_line
 from ..screen import wants_json
+from .checks import Checks
 from .lines import difference_lines
+from .masking import Masking
 
 ACTIVE_STATE: Final = "in force"
 """The ``state`` of the active release in JSON output, which scripts rely on."""
 
 
 def report_published(
-    out: Output, before: Mapping[str, Any], release: Release, *, dry_run: bool = False
+    out: Output, before: Mapping[str, Any], release: Release, checks: Checks
 ) -> None:
     """Print the new active release, and how it differs from the previous settings."""
-    if dry_run:
-        report_dry_run(out, before, release, "active", release.ended_trials)
+    if checks.dry_run:
+        report_dry_run(out, checks.masking, before, release, "active", release.ended_trials)
         return
     if wants_json(out):
         out.json(asdict(release))
         return
     out.line(f"Release {release.number} is active.")
     report_ended(out, release.ended_trials)
-    report_differences(out, before, release.values)
+    report_differences(out, checks.masking, before, release.values)
 
 
 def report_dry_run(
     out: Output,
+    masking: Masking,
     before: Mapping[str, Any],
     release: Release,
     state: str,
@@ -41,7 +44,7 @@ def report_dry_run(
     if not wants_json(out):
         out.line(one_line(f"Dry run. Release {release.number} would be {state}."))
         report_ended(out, ended, "Would end")
-    report_differences(out, before, release.values)
+    report_differences(out, masking, before, release.values)
 
 
 def report_state(out: Output, number: int, state: str, sentence: str) -> None:
@@ -59,12 +62,15 @@ def report_ended(out: Output, canaries: Iterable[Canary], verb: str = "Ended") -
         out.line(one_line(f"{verb} the canary of release {canary.release} on {scope}."))
 
 
-def report_differences(out: Output, before: Mapping[str, Any], after: Mapping[str, Any]) -> None:
+def report_differences(
+    out: Output, masking: Masking, before: Mapping[str, Any], after: Mapping[str, Any]
+) -> None:
     """Print the settings that differ."""
     if wants_json(out):
         out.json([asdict(each) for each in differences(before, after)])
         return
-    for line in list(difference_lines(before, after)) or ["No differences."]:
+    lines = list(difference_lines(masking.values(before), masking.values(after)))
+    for line in lines or ["No differences."]:
         out.line(one_line(line))
 
 

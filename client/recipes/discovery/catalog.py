@@ -10,6 +10,7 @@ from ....base.text.nesting import check_depth
 from ...keys import text_of
 from ...results import KeyValue
 from ...stored_json import MAX_STORED_DEPTH, describe_malformed, load_json
+from ..configuration.masking import mask
 from .formats import Format
 from .instance import Instance
 
@@ -36,7 +37,8 @@ class Registration:
 
     @property
     def shown_labels(self) -> str:
-        return " ".join(f"{name}={value}" for name, value in self.labels.items())
+        """The labels for people to read, with secrets masked."""
+        return " ".join(f"{name}={mask(name, str(value))}" for name, value in self.labels.items())
 
     @property
     def json_labels(self) -> Any:

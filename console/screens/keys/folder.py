@@ -5,9 +5,9 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import islice
 from typing import Any, Final, TypeAlias
 
+from ....client.recipes.configuration.masking import Masker
 from ...key_range import KeyRange
 from ...leases import lease_name
-from ...masking import Masker
 from ...names import folder_name, name_of
 from ...reading import PAGE_BYTES, pages
 from ...screen import View

@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ....client.recipes.configuration.masking import Cover, Masker, dots
 from ....client.recipes.configuration.release import ROOT
-from ...comparison import Line, around_changes, compare
+from ...comparison import Line, NumberedSecrets, around_changes, compare
 from ...key_range import KeyRange
 from ...leases import lease_name
-from ...masking import Masker
 from ...names import folder_name, name_of
 from ...screen import View
 from ...sentences import Sentence, at, say
@@ -16,7 +16,7 @@ from ...sources.history import History
 from ...sources.versions import Version, Versions
 from ...sources.whole_value import WholeValue
 from ...timeline import Lane, Mark, Timeline
-from ...values import is_kubernetes, shown_value
+from ...values import has_binary_secret, is_kubernetes, shown_value
 from ...view_context import ViewContext
 from ..settings.redaction import key_masker
 from .lanes import MAX_SEGMENTS, change, segments
@@ -60,7 +60,7 @@ async def key_view(context: ViewContext, key: bytes) -> View:
         "lead": _lead(around, len(versions) if is_complete else 0),
         "revision": shown.revision,
         "value": None if value is None else shown_value(value),
-        "masked": _masked(name, _text(value), mask),
+        "masked": _masked(name, value, mask),
         "lease": lease_name(shown.lease),
         "owner": owner and _owner_json(owner),
         "compare": {"before": around.before is not None, "now": around.newer > 0},
@@ -71,7 +71,7 @@ async def key_view(context: ViewContext, key: bytes) -> View:
         other_value = await _whole_value(context, key, other) if other else None
         is_later = other is not None and other.revision > shown.revision
         old, new = (value, other_value) if is_later else (other_value, value)
-        view |= _diff(name, _text(old), _text(new), mask)
+        view |= _diff(name, old, new, mask)
     return view
 
 
@@ -161,21 +161,27 @@ def _version_to_compare(
     return around.newest
 
 
-def _diff(name: str, old: str, new: str, mask: Masker) -> dict[str, Sequence[Line] | None]:
-    """Return a diff, and a masked one if either text has secrets."""
-    masked_old, masked_new = mask(name, old), mask(name, new)
-    masked = None
-    if (masked_old, masked_new) != (old, new):
-        lines = compare(masked_old, masked_new)
-        # If only secrets differ, there are no changed lines to show the context of.
-        masked = lines if masked_old == masked_new else around_changes(lines)
-    return {"lines": around_changes(compare(old, new)), "masked_lines": masked}
+def _diff(
+    name: str, old: bytes | None, new: bytes | None, mask: Masker
+) -> dict[str, Sequence[Line] | None]:
+    """Return a diff, and a masked one if either value has secrets."""
+    secrets, masked = NumberedSecrets(), None
+    masked_old, masked_new = (_masked(name, each, mask, secrets.cover) for each in (old, new))
+    if masked_old or masked_new:
+        lines = compare(masked_old or _text(old), masked_new or _text(new))
+        masked = secrets.without_numbers(around_changes(lines))
+    return {"lines": around_changes(compare(_text(old), _text(new))), "masked_lines": masked}
 
 
-def _masked(name: str, text: str, mask: Masker) -> str | None:
-    """Return a text with its secrets masked, or None if it has none."""
-    masked = mask(name, text)
-    return None if masked == text else masked
+def _masked(name: str, value: bytes | None, mask: Masker, cover: Cover = dots) -> str | None:
+    """Return a value's text with its secrets masked, or None if it has none."""
+    if value is None:
+        return None
+    shown = shown_value(value)
+    if shown.form == "binary":
+        return cover(shown.text) if has_binary_secret(name, value, mask) else None
+    masked = mask(name, shown.text, cover)
+    return None if masked == shown.text else masked
 
 
 def _text(value: bytes | None) -> str:

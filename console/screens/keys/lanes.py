@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from ...masking import Masker
+from ....client.recipes.configuration.masking import Masker
 from ...sentences import Sentence, say
 from ...sources.versions import Version
 from ...timeline import Segment

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from ....client.recipes.configuration.masking import mask
 from ....client.recipes.discovery.catalog import VERSION, Registration
-from ...masking import mask
 
 MAX_COLUMNS: Final = 3
 MAX_CHOICES: Final = 30

@@ -6,14 +6,15 @@
     free_from: float = Field(title="Free delivery from", json_schema_extra={"unit": "€"})
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias
 
+from ....client.recipes.configuration.redaction import SettingsMask
 from ....client.recipes.configuration.values import Section, below
 from ....client.recipes.mirroring.decoding import adapter
 from ...sentences import Sentence, say
-from .typed import InvalidValue, Kind, Typed, split_path
+from .typed import Kind, Typed, split_path
 
 MAX_LABEL_LENGTH: Final = 60
 """A longer description is shown as help text instead of as the label."""
@@ -48,7 +49,8 @@ NOTHING: Final = Described()
 class Description:
     """The metadata of all settings in a model's JSON schema."""
 
-    def __init__(self, schema: Schema) -> None:
+    def __init__(self, schema: Schema, mask: SettingsMask) -> None:
+        self.mask = mask
         self._definitions: Schema = schema.get("$defs", {})
         self._root = schema
         self.settings: Mapping[str, Described] = dict(self._described(schema))
@@ -66,37 +68,6 @@ class Description:
                 return NOTHING
             schema = within
         return self._describe(name, schema, has_name=False)
-
-    def is_secret(self, path: str) -> bool:
-        """Return whether a setting is, contains or is part of a ``writeOnly`` field.
-
-        pydantic marks ``SecretStr`` and ``SecretBytes`` fields as ``writeOnly``.
-        """
-        try:
-            names = split_path(path)
-        except InvalidValue:
-            return False
-        schemas = self._variants([self._root])
-        for name in names:
-            schemas = self._variants(child for each in schemas for child in _fields(each, name))
-            if any(each.get("writeOnly") for each in schemas):
-                return True
-        return any(each.get("writeOnly") for each in self._variants(schemas, with_contents=True))
-
-    def _variants(self, schemas: Iterable[object], *, with_contents: bool = False) -> list[Schema]:
-        """Expand references and unions. ``with_contents`` also descends into fields and items."""
-        found: dict[int, Schema] = {}  # by identity, because a model may be recursive
-        pending = list(schemas)
-        while pending:
-            schema = pending.pop()
-            if not isinstance(schema, Mapping) or id(schema) in found:
-                continue
-            found[id(schema)] = schema
-            pending.append(self._definition(schema))
-            pending += [each for key in ("anyOf", "oneOf", "allOf") for each in schema.get(key, ())]
-            if with_contents:
-                pending += [*_fields(schema), schema.get("items"), *schema.get("prefixItems", ())]
-        return list(found.values())
 
     def _definition(self, schema: Schema) -> Schema | None:
         """Return the definition that a schema refers to, if any."""
@@ -159,20 +130,6 @@ _KINDS: Final[Mapping[str, Kind]] = {
 }
 
 
-def _fields(schema: Schema, name: str | None = None) -> list[object]:
-    """Return the schemas of an object's fields: those that may apply to a name, or else all.
-
-    Names match in any case, as they do for pydantic-settings models.
-    """
-    declared = [
-        each
-        for key, each in schema.get("properties", {}).items()
-        if name is None or key.lower() == name.lower()
-    ]
-    free_form = [schema.get("additionalProperties"), *schema.get("patternProperties", {}).values()]
-    return declared if declared and name is not None else declared + free_form
-
-
 def _limits(schema: Schema) -> Sentence:
     """Describe the allowed range of a number."""
     low, high = schema.get("minimum"), schema.get("maximum")
@@ -195,5 +152,5 @@ def description_of(model: type[Any] | None) -> Description | None:
             schema = adapter(model).json_schema()
         except RuntimeError:  # a type has no JSON schema, but the model still validates
             schema = {}
-        _descriptions[model] = Description(schema)
+        _descriptions[model] = Description(schema, SettingsMask(model))
     return _descriptions[model]

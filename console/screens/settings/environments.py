@@ -1,6 +1,6 @@
 """Comparison of two environments of an application, and copying from one to the other."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -16,7 +16,7 @@ from .described import NOTHING, Description, description_of
 from .forms import FieldRejected, in_worker, reporting_problems
 from .merging import applications, inherited, parse_layer, values_or_empty
 from .permissions import unreadable_parents
-from .redaction import is_secret
+from .redaction import is_secret, secret_paths
 from .replacing import (
     canaries_of,
     check_writable,
@@ -88,21 +88,28 @@ def side_by_side(
     effective = leaves(left), leaves(right)
     own = [leaves(each.own) for each in environments]
     paths = sorted(effective[0] | effective[1], key=lambda path: (path not in differing, path))
+    secrets = secret_paths(description, left, right)
     rows = []
     for path in paths[:MAX_ROWS]:
         about = description.of(path) if description else NOTHING
-        cells = [_cell(path, *each, description) for each in zip(effective, own, strict=True)]
+        sides = zip(effective, own, strict=True)
+        cells = [_cell(path, *each, description, secrets) for each in sides]
         rows.append(ComparedRow(path, about.label, about.unit, path in differing, cells))
     return {"rows": rows, "count": len(paths), "different": len(differing)}
 
 
 def _cell(
-    path: str, effective: Mapping[str, Any], own: Mapping[str, Any], description: Description | None
+    path: str,
+    effective: Mapping[str, Any],
+    own: Mapping[str, Any],
+    description: Description | None,
+    secrets: Container[str],
 ) -> Cell:
     if path not in effective:
         return Cell(None, inherited=False, secret=False)
     value = effective[path]
-    return Cell(Typed.of(value), path not in own, is_secret(path, description, value))
+    secret = path in secrets or is_secret(path, description, value)
+    return Cell(Typed.of(value), path not in own, secret)
 
 
 @reporting_problems

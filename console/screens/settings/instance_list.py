@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
+from ....client.recipes.configuration.masking import mask
 from ....client.recipes.configuration.release import Layer, Pointer
-from ...masking import mask
 from ...sources.applications import Report
 from .instances import release_of
 

@@ -5,8 +5,8 @@ from typing import Any, Final
 
 from ....base.text.nesting import MAX_DEPTH, TooDeep, check_depth
 from ....client.errors import SettingsError
+from ....client.recipes.configuration.masking import mask
 from ...fields import Fields
-from ...masking import mask
 from ...sentences import say
 from ...sources.applications import Active, SettingsKeys
 from ...sources.releases import Releases

@@ -1,20 +1,28 @@
-"""Detection of secret settings, and their removal from messages. No I/O."""
+"""The library's masking rule, applied to the console's rows, messages and raw keys. No I/O."""
 
-import json
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from ....client.errors import InvalidArgument
+from ....client.recipes.configuration.masking import (
+    Cover,
+    Masker,
+    covered,
+    dots,
+    mask,
+    secret_spans,
+)
+from ....client.recipes.configuration.paths import parse_path
+from ....client.recipes.configuration.redaction import SettingsMask, looks_secret
 from ....client.recipes.configuration.release import ROOT
-from ....client.recipes.configuration.values import all_values, is_reference
-from ...masking import DOTS, Masker, looks_secret, mask
+from ....client.recipes.configuration.secret_names import name_of
 from ...values import json_in
 from .described import Description, description_of
-from .typed import ABSENT, leaves
+from .typed import ABSENT
 
-MIN_DISTINCTIVE_LENGTH: Final = 6
-"""A shorter secret is only replaced as a whole word, because it also occurs by coincidence."""
 _RELEASE_KEY: Final = re.compile(rf"{ROOT}/([^/]+)/[^/]+/releases/\d+\Z")
 """Matches the end of a key, because a namespace may precede it."""
 
@@ -25,29 +33,30 @@ def is_secret(path: str, description: Description | None, *values: object) -> bo
     The model and the name decide even if there is no value yet, so that an empty field is masked
     before the user types into it.
     """
-    if description is not None and description.is_secret(path):
-        return True
+    with suppress(InvalidArgument):  # The user may still be typing the path.
+        if _mask(description).is_declared(parse_path(path)):
+            return True
     return any(looks_secret(path, each) for each in ("any text", *values) if each is not ABSENT)
+
+
+def secret_paths(description: Description | None, *releases: Mapping[str, Any]) -> set[str]:
+    """Return the paths of the releases' secrets, which a neighboring ``name`` may also mark."""
+    return _mask(description).secret_paths(*releases)
 
 
 def redact(
     message: str, releases: Iterable[Mapping[str, Any]], description: Description | None
 ) -> str:
     """Replace the secret values of the releases with dots wherever a message quotes them."""
-    return _replace(message, _quoted_secrets(message, releases, description))
+    return _mask(description).quotes(releases).redact(message)
 
 
 def masked_messages(
     messages: Iterable[str], releases: Iterable[Mapping[str, Any]], description: Description | None
 ) -> dict[str, str]:
-    """Map each comment or error that contains a secret to its masked form.
-
-    These texts may also quote secrets that are in no release, such as resolved references. Anything
-    that looks like a secret is therefore masked too.
-    """
-    distinct = dict.fromkeys(messages)
-    secrets = _quoted_secrets("\n".join(distinct), releases, description)
-    masked = {message: mask("", _replace(message, secrets)) for message in distinct}
+    """Map each comment or error that contains a secret to its masked form."""
+    quotes = _mask(description).quotes(releases)
+    masked = {message: quotes.mask(message) for message in set(messages)}
     return {message: text for message, text in masked.items() if text != message}
 
 
@@ -59,49 +68,16 @@ def key_masker(models: Mapping[str, type[Any]]) -> Masker:
     return partial(_mask_key, models)
 
 
-def _mask_key(models: Mapping[str, type[Any]], name: str, text: str) -> str:
-    if (found := _RELEASE_KEY.search(name)) is None:
-        return mask(name, text)
-    description = description_of(models.get(found[1]))
-    release = json_in(text)
+def _mask_key(models: Mapping[str, type[Any]], name: str, text: str, cover: Cover = dots) -> str:
+    if (found := _RELEASE_KEY.search(name)) is None or name_of(name).hides(text):
+        return mask(name, text, cover)
+    rule, release = _mask(description_of(models.get(found[1]))), json_in(text)
     if isinstance(release, dict) and isinstance(values := release.get("values"), dict):
-        secrets = {
-            spelling
-            for path, value in leaves(values).items()
-            if is_secret(path, description, value)
-            for spelling in _spellings(value)
-        }
-        return mask(name, _replace(text, secrets))
-    if text and description and any(map(description.is_secret, description.settings)):
-        return DOTS  # a truncated release, in which the secrets cannot be located
-    return mask(name, text)
+        return covered(text, [*rule.quotes([values]).spans(text), *secret_spans(text)], cover)
+    if text and rule.declares_secrets:
+        return cover(text)  # a truncated release, in which the secrets cannot be located
+    return mask(name, text, cover)
 
 
-def _quoted_secrets(
-    text: str, releases: Iterable[Mapping[str, Any]], description: Description | None
-) -> set[str]:
-    found: set[str] = set()
-    for values in releases:
-        for path, value in leaves(values).items():
-            quoted = [each for each in _spellings(value) if each in text]
-            if quoted and is_secret(path, description, value):
-                found.update(quoted)
-    return found
-
-
-def _spellings(value: object) -> Iterator[str]:
-    """Yield each string and number in a value: verbatim, and as Python and JSON escape it."""
-    for _, each in all_values(value):
-        is_literal = type(each) in (str, int, float) and not is_reference(each)
-        if is_literal and (text := str(each).strip()):
-            escaped = repr(text), json.dumps(text), json.dumps(text, ensure_ascii=False)
-            yield from (text, *(quoted[1:-1] for quoted in escaped))
-
-
-def _replace(message: str, secrets: Collection[str]) -> str:
-    for secret in sorted(secrets, key=len, reverse=True):  # one secret may contain another
-        if len(secret) >= MIN_DISTINCTIVE_LENGTH:
-            message = message.replace(secret, DOTS)
-        else:
-            message = re.sub(rf"(?<!\w){re.escape(secret)}(?!\w)", DOTS, message)
-    return message
+def _mask(description: Description | None) -> SettingsMask:
+    return description.mask if description else SettingsMask(None)

@@ -5,12 +5,12 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from ....client.errors import InvalidArgument, SettingsError
+from ....client.recipes.configuration.masking import mask
 from ....client.recipes.configuration.values import differences
-from ...masking import mask
 from ...view_context import ViewContext
 from .described import NOTHING, Described, Description, description_of
 from .merging import applications, inherited, parse_layer, values_of, values_or_empty
-from .redaction import is_secret
+from .redaction import is_secret, secret_paths
 from .typed import ABSENT, Typed, leaves
 
 MAX_CHANGE_LENGTH: Final = 200
@@ -80,6 +80,7 @@ def rows_of(
     own, old, inherits = leaves(values), leaves(before), leaves(fallback)
     named = description.settings if description else {}
     paths = dict.fromkeys([*named, *sorted(own | old | inherits)])
+    secrets = secret_paths(description, values, before, fallback)
     found = []
     for path in paths:
         if path in named and any(each.startswith(f"{path}.") for each in own):
@@ -87,7 +88,7 @@ def rows_of(
         about = description.of(path) if description else None
         value, compared, inherited_value = (_typed(each, path) for each in (own, old, inherits))
         default = about.default.text if about and about.default else None
-        secret = is_secret(
+        secret = path in secrets or is_secret(
             path, description, own.get(path), old.get(path), inherits.get(path), default
         )
         found.append(Row(path, about, value, compared, inherited_value, secret))
@@ -103,6 +104,7 @@ def changes(
 ) -> Sequence[Change]:
     """Return the settings that differ, in row order and with long values truncated."""
     order = {path: index for index, path in enumerate(description.settings if description else ())}
+    secrets = secret_paths(description, before, after)
     found = []
     for each in differences(before, after, ABSENT):
         about = description.of(each.path) if description else NOTHING
@@ -110,6 +112,6 @@ def changes(
             None if value is ABSENT else Typed.of(value).short(MAX_CHANGE_LENGTH)
             for value in (each.before, each.after)
         ]
-        secret = is_secret(each.path, description, each.before, each.after)
+        secret = each.path in secrets or is_secret(each.path, description, each.before, each.after)
         found.append(Change(each.path, about.label, about.unit, old, new, secret))
     return sorted(found, key=lambda change: order.get(change.path, len(order)))

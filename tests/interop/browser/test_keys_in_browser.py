@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from etcd_pinwheel import LeaseNotFound
-from etcd_pinwheel.console.masking import DOTS
+from etcd_pinwheel.client.recipes.configuration.masking import DOTS
 from tests.support.console.served_console import ServedConsole, single_member
 
 pytestmark = pytest.mark.process

@@ -8,7 +8,7 @@ from pydantic import BaseModel, Field, SecretStr, field_validator
 
 from etcd_pinwheel.cli.tools.console.shop.data import INITIAL_RELEASES, WINTER
 from etcd_pinwheel.cli.tools.console.shop.models import Checkout
-from etcd_pinwheel.console.masking import DOTS
+from etcd_pinwheel.client.recipes.configuration.masking import DOTS
 from tests.support.console.served_console import ServedConsole
 
 pytestmark = pytest.mark.process

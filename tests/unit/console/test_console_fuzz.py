@@ -8,10 +8,10 @@ import pytest
 from hypothesis import assume, example, given
 from hypothesis import strategies as st
 
+from etcd_pinwheel.client.recipes.configuration.masking import mask
 from etcd_pinwheel.console.comparison import compare
 from etcd_pinwheel.console.fields import Fields
 from etcd_pinwheel.console.json_text import as_json
-from etcd_pinwheel.console.masking import mask
 from etcd_pinwheel.console.names import BadName, key_of, name_of
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.notes_file import NewRoles, Note, NotesFile

@@ -6,7 +6,7 @@ from codecs import BOM_UTF8
 
 import pytest
 
-from etcd_pinwheel.console.masking import DOTS
+from etcd_pinwheel.client.recipes.configuration.masking import DOTS
 from etcd_pinwheel.console.screen import ActionRejected
 from tests.support.console.keys_user import as_file, user
 

@@ -3,7 +3,7 @@
 import pytest
 
 from etcd_pinwheel.client.aio.client import AsyncClient
-from etcd_pinwheel.console.masking import DOTS
+from etcd_pinwheel.client.recipes.configuration.masking import DOTS
 from etcd_pinwheel.console.sources import history
 from tests.support.console.keys_user import KeysUser, user
 
@@ -50,10 +50,31 @@ async def test_secrets_are_masked_in_every_view(user):
     await user.etcd.put("db/config", "host: b\npassword: hunter3")
     key = await user.view("db/config", **{"with": "before"})
     assert key["masked"] == f"host: b\npassword: {DOTS}"
-    assert key["masked_lines"] == [("-", "host: a"), ("+", "host: b"), (" ", f"password: {DOTS}")]
+    assert key["masked_lines"] == [
+        (sign, line)
+        for sign, host in ("-a", "+b")
+        for line in (f"host: {host}", f"password: {DOTS}")
+    ]
     assert "hunter" not in repr([key["timeline"], await user.view("db/")])
     await user.etcd.delete("db/config")
     assert "hunter" not in repr(await user.view("db/"))
+
+
+async def test_a_masked_diff_marks_only_the_secrets_that_changed(user):
+    await user.etcd.put("db/json", '{"host": "a", "password": "hunter2", "token": "same"}')
+    await user.etcd.put("db/json", '{"host": "b", "password": "hunter3", "token": "same"}')
+    lines = (await user.view("db/json", **{"with": "before"}))["masked_lines"]
+    password, token = f'  "password": "{DOTS}"', f'  "token": "{DOTS}"'
+    assert lines[3:6] == [("-", password), ("+", password), (" ", token)]
+
+
+@pytest.mark.parametrize("value", [b"password=hunter2\xff", "password=hunter2".encode("utf-16")])
+async def test_a_hex_dump_with_a_secret_is_masked(user, value):
+    await user.etcd.put("dump/a", value)
+    await user.etcd.put("dump/b", b"\xffport=1")
+    assert (await user.view("dump/a"))["masked"] == DOTS
+    assert (await user.view("dump/b"))["masked"] is None
+    assert value[:8].hex(" ") not in repr(await user.view("dump/"))
 
 
 async def test_a_large_value_is_truncated_and_can_be_downloaded(user):

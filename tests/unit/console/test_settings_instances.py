@@ -5,9 +5,9 @@ import json
 
 import pytest
 
+from etcd_pinwheel.client.recipes.configuration.masking import DOTS
 from etcd_pinwheel.client.recipes.configuration.release import Canary, Layer, Pointer
 from etcd_pinwheel.client.results import KeyValue
-from etcd_pinwheel.console.masking import DOTS
 from etcd_pinwheel.console.screens.settings.instance_list import MAX_ROWS, instance_list
 from etcd_pinwheel.console.screens.settings.instances import (
     canary_size,

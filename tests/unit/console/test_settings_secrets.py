@@ -3,8 +3,8 @@
 import pytest
 from pydantic import BaseModel, Field, SecretStr, field_validator
 
+from etcd_pinwheel.client.recipes.configuration.masking import DOTS
 from etcd_pinwheel.client.recipes.configuration.release import Release
-from etcd_pinwheel.console.masking import DOTS
 from etcd_pinwheel.console.screens.settings.checks import all_remarks
 from etcd_pinwheel.console.screens.settings.described import description_of
 from etcd_pinwheel.console.screens.settings.redaction import (
@@ -69,6 +69,12 @@ def test_a_row_is_secret_if_its_name_or_any_of_its_values_is():
     rows = rows_of(own, {"compared": URL}, {"inherited": URL}, None)
     assert {row.path for row in rows if row.secret} == {"password", "own", "compared", "inherited"}
     assert {row.path: row.secret for row in rows_of({}, {}, {}, description_of(Model))}["url"]
+
+
+def test_a_value_is_secret_if_the_name_next_to_it_is():
+    own = {"header": {"name": "X-Api-Key", "value": "abc"}}
+    assert [row.path for row in rows_of(own, {}, {}, None) if row.secret] == ["header.value"]
+    assert [each.path for each in changes({}, own, None) if each.secret] == ["header.value"]
 
 
 def test_a_change_is_judged_before_it_is_truncated():

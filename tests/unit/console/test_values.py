@@ -5,7 +5,7 @@ from base64 import b64decode
 
 import pytest
 
-from etcd_pinwheel.console.masking import DOTS, mask
+from etcd_pinwheel.client.recipes.configuration.masking import DOTS, mask
 from etcd_pinwheel.console.values import (
     SHOWN_BYTES,
     hex_dump,

@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.console.masking import DOTS, looks_secret, mask
+from etcd_pinwheel.client.recipes.configuration.masking import DOTS, mask
+from etcd_pinwheel.client.recipes.configuration.redaction import looks_secret
 
 
 @pytest.mark.parametrize(
@@ -28,6 +29,8 @@ from etcd_pinwheel.console.masking import DOTS, looks_secret, mask
         "secrets/payment-service",
         "token-service/db/password",
         "token_prod.txt",
+        *("secrets/db_url", "secrets/id", "secret/shop/name", "api_keys.header", "tokens/ci"),
+        *("stripe_key", "openai.key", "dbpass", "DBPWD", "db_pw", "masterauth"),
     ],
 )
 def test_the_name_marks_a_secret(name):
@@ -42,6 +45,8 @@ def test_the_name_marks_a_secret(name):
         *("token_ttl", "password.min_length", "token_url", "token_issuer", "max_password_attempts"),
         *("token_bucket.capacity", "password_policy.digits", "settings/token-service/prod/current"),
         *("max_tokens", "cache.key", "bypass", "", "/"),
+        *("key", "partition_key", "routingKey", "public_key", "kafka.key.serializer", "sort_keys"),
+        *("compass", "proxy_pass", "token.url", "password_encoder", "monkey", "my/key"),
     ],
 )
 def test_other_names_do_not(name):
@@ -84,6 +89,30 @@ def test_a_nested_secret_is_found():
         ("-----BEGIN EC PRIVATE KEY-----%-----END EC PRIVATE KEY-----", "\nabc\n"),
         ("Bearer %", "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIn0."),
         ("%", "ghp_" + "x" * 36),
+        ('{"env":[{"name":"A","value":"1"},{"name":"DB_PASSWORD","value":"%"}]}', "abc"),
+        ('[{"value":"1","name":"A"},{"value":"%","name":"DB_PASSWORD"},{"value":"2"}]', "a},b"),
+        ('"[{\\"name\\": \\"TOKEN\\", \\"value\\": \\"%\\"}]"', "abc"),
+        ("- name: A\n  value: 1\n- name: DB_PASSWORD\n  value: %\n- name: B\n  value: 2", "a b"),
+        ('[{"ParameterKey": "DbPassword", "ParameterValue": "%"}]', "abc"),
+        ("<db><user>ann</user><password>%</password></db>", "a b"),
+        ('<db:Password type="text">%</db:Password><port>1</port>', "<![CDATA[a<b]]>"),
+        ("<password>%", "truncated"),
+        ('<entry key="db.password">%</entry>', "abc"),
+        ('<add key="ApiKey" value="%"/><add key="Port" value="1"/>', "abc"),
+        ("<property><name>ssl.password</name><value>%</value></property>", "abc"),
+        ("mysqld --password % --port 1", "abc"),
+        ("mysqld --password '%' --port 1", "a b"),
+        ('["mysqld", "--password", "%", "--port"]', "a b"),
+        ("args:\n  - --password\n  - %\n  - --port", "abc"),
+        ("requirepass %", "foobared"),
+        ('port 1\nrequirepass "%"\nsave 60 1', "a b"),
+        ("CONFIG SET requirepass %", "abc"),
+        ("host db\npassword %\nport 1", "abc"),
+        ("machine db login ann password %", "abc"),
+        ("postgres://u:%@h/db", "pw/ab"),
+        ("postgres://u:%@h/db", "123/a@b"),
+        ("https://u:%@h/db", "pw/" + "x" * 600),
+        ("smtp://ann@example.com:%@mail", "abc"),
     ],
 )
 def test_only_the_secret_in_a_text_is_masked(template, secret):
@@ -99,6 +128,12 @@ def test_only_the_secret_in_a_text_is_masked(template, secret):
         '{"token_bucket": {"capacity": 5}}',
         "token_ttl:\n  admin: 60\n",
         "-----BEGIN CERTIFICATE-----\nabc\n-----END CERTIFICATE-----",
+        "redis://a:6379,redis://ann@b",
+        "Password rotation",
+        "docker login --password-stdin registry; psql --no-password shop --token --port 1",
+        '[{"name": "DB_PASSWORD", "valueFrom": {}}, {"value": "1", "name": "PORT"}]',
+        "<password/><user>ann</user><tokenBucket><capacity>5</capacity></tokenBucket>",
+        "location / {\n    proxy_pass http://shop:8080;\n}",
     ],
 )
 def test_a_text_without_secrets_is_unchanged(text):
@@ -115,3 +150,9 @@ def test_no_part_of_a_json_password_remains(suffix, indent):
 def test_masking_never_adds_anything_but_dots(text):
     remaining = iter(text)
     assert all(character in remaining for character in mask("a", text).replace(DOTS, ""))
+
+
+@pytest.mark.parametrize("name", ["tokens", "secrets.rotation_days", "tokens/limit"])
+def test_an_amount_is_not_a_secret(name):
+    assert not looks_secret(name, 100)
+    assert looks_secret(name, ["hunter2"])
