@@ -86,10 +86,8 @@ def _entries(kind: Any, steps: Steps) -> Iterator[tuple[str | int, Any, int]]:
 
 def _matching_fields(kind: type[Any], steps: Steps) -> Iterator[tuple[str, Any, int]]:
     for name, field in _fields(kind).items():
-        spellings = [
-            each.path if isinstance(each, AliasPath) else [each] for each in aliases(field)
-        ]
-        for spelling in (*spellings, [name]):
+        for alias in (*aliases(field), name):
+            spelling = alias.path if isinstance(alias, AliasPath) else [alias]
             if tuple(spelling) == steps[: len(spelling)]:
                 yield name, field.annotation, len(spelling)
                 break

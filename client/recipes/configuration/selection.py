@@ -1,22 +1,20 @@
 """The choice of settings to copy from one environment to another."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any
 
 from ...errors import InvalidArgument
-from .values import below
-
-_ABSENT: Final = object()
+from .paths import ABSENT, Steps, parse_path, path_text, value_at
 
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """Paths as a diff prints them. A section's path covers all settings in the section."""
+    """Paths of settings. The path of a section or list covers everything in it."""
 
-    only: frozenset[str] | None
+    only: frozenset[Steps] | None
     """None selects every setting that is not excluded."""
-    exclude: frozenset[str]
+    exclude: frozenset[Steps]
 
     @classmethod
     def of(cls, only: str | Iterable[str] | None, exclude: str | Iterable[str]) -> Selection:
@@ -35,47 +33,76 @@ class Selection:
         the setting that it was meant to protect.
         """
         named = self.exclude.union(self.only or ())
-        if unknown := named.difference(_all_paths(source), _all_paths(target)):
+        unknown = sorted(
+            path_text(steps)
+            for steps in named
+            if value_at(source, steps) is ABSENT and value_at(target, steps) is ABSENT
+        )
+        if unknown:
             raise InvalidArgument(
-                f"neither environment defines {', '.join(map(repr, sorted(unknown))):.200}; "
+                f"neither environment defines {', '.join(map(repr, unknown)):.200}; "
                 "use the paths that a diff shows"
             )
-        return self._combine(source, target, "", is_selected=self.only is None)
+        parents = {steps[:count] for steps in named for count in range(len(steps))}
 
-    def _combine(
-        self, source: Mapping[str, Any], target: Mapping[str, Any], path: str, *, is_selected: bool
-    ) -> dict[str, Any]:
-        result = {}
-        for name in {**source, **target}:
-            here, new, old = below(path, name), source.get(name, _ABSENT), target.get(name, _ABSENT)
-            value = old
-            if here not in self.exclude:
-                is_copied = is_selected or here in (self.only or ())
-                value = new if is_copied else old
-                inner = self._combine(_section(new), _section(old), here, is_selected=is_copied)
-                if inner and value is not _ABSENT and not isinstance(value, Mapping):
-                    raise InvalidArgument(
-                        f"{here!r} is a section in only one environment; copy all of it or none"
-                    )
-                if inner or _section(value):
-                    value = inner or _ABSENT
-            if value is not _ABSENT:
-                result[name] = value
-        return result
+        def combine(new: Any, old: Any, here: Steps, *, is_selected: bool) -> Any:
+            if here in self.exclude:
+                return old
+            is_selected = is_selected or here in (self.only or ())
+            whole = new if is_selected else old
+            if here not in parents:
+                return whole
+            new, old = _members(new), _members(old)
+            members = {
+                step: combine(
+                    new.get(step, ABSENT),
+                    old.get(step, ABSENT),
+                    (*here, step),
+                    is_selected=is_selected,
+                )
+                for step in new | old
+            }
+            return _assembled(members, whole, here)
 
-
-def _section(value: Any) -> Mapping[str, Any]:
-    return value if isinstance(value, Mapping) else {}
+        result = combine(source, target, (), is_selected=self.only is None)
+        return {} if result is ABSENT else dict(result)
 
 
-def _all_paths(values: Mapping[str, Any], path: str = "") -> Iterator[str]:
-    for name, value in values.items():
-        yield (here := below(path, name))
-        yield from _all_paths(_section(value), here)
+def _members(value: Any) -> dict[str | int, Any]:
+    if isinstance(value, Mapping):
+        return dict(value)
+    return dict(enumerate(value)) if isinstance(value, list) else {}
 
 
-def _paths(argument: str, given: object) -> frozenset[str]:
+def _assembled(members: Mapping[str | int, Any], whole: Any, here: Steps) -> Any:
+    """Return the section or list with these members. ``whole`` is the value that they replace."""
+    present = {step: value for step, value in members.items() if value is not ABSENT}
+    if not present:
+        # A section goes with its last setting, but an item must keep its place in the list.
+        if isinstance(whole, list) or (isinstance(whole, Mapping) and _is_item(here)):
+            return type(whole)()
+        return ABSENT if _members(whole) else whole
+    has_names = any(isinstance(step, str) for step in present)
+    kind, noun = (Mapping, "section") if has_names else (list, "list")
+    is_mixed = has_names and any(isinstance(step, int) for step in present)
+    if is_mixed or not (whole is ABSENT or isinstance(whole, kind)):
+        problem = f"is a {noun} in only one environment"
+    elif has_names:
+        return present
+    elif present.keys() == set(range(len(present))):
+        return [present[position] for position in range(len(present))]
+    else:
+        problem = "would have a gap between its items"
+    raise InvalidArgument(f"{path_text(here)!r} {problem}; copy all of it or none")
+
+
+def _is_item(steps: Steps) -> bool:
+    return bool(steps) and isinstance(steps[-1], int)
+
+
+def _paths(argument: str, given: object) -> frozenset[Steps]:
     paths = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
-    if not all(isinstance(each, str) for each in paths):
+    # An empty path, as from an unset shell variable, would select every setting.
+    if not all(isinstance(each, str) and each for each in paths):
         raise InvalidArgument(f"{argument} must be a path or a list of paths; got {given!r:.100}")
-    return frozenset(map(str, paths))
+    return frozenset(parse_path(str(each)) for each in paths)

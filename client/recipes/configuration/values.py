@@ -5,7 +5,6 @@ from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 lazy import json
 
-from ...errors import InvalidArgument
 from ...timestamps import as_text
 from .paths import below as below
 
@@ -87,7 +86,7 @@ class Difference:
     """A setting that differs between two releases.
 
     Args:
-        path: The dotted path of the setting, such as ``db.pool_size``.
+        path: The path of the setting, such as ``db.pool_size`` or ``levels."com.example"``.
         before: The old value, or None if the setting was added.
         after: The new value, or None if the setting was removed.
     """
@@ -108,13 +107,19 @@ def differences(
     return tuple(
         Difference(path, old.get(path, absent), new.get(path, absent))
         for path in sorted(old.keys() | new.keys())
-        if (path in old) != (path in new) or not _is_same(old[path], new[path])
+        if (path in old) != (path in new) or not is_same(old[path], new[path])
     )
 
 
-def _is_same(one: Any, other: Any) -> bool:
+def is_same(one: Any, other: Any) -> bool:
     """Return whether two values are equal in JSON, where 1 and true differ."""
-    return bool(one == other) and isinstance(one, bool) is isinstance(other, bool)
+    if one != other:
+        return False
+    if isinstance(one, Mapping):
+        return all(map(is_same, one.values(), map(other.get, one), strict=True))
+    if isinstance(one, list | tuple):
+        return all(map(is_same, one, other, strict=True))
+    return isinstance(one, bool) is isinstance(other, bool)
 
 
 def _leaves(values: Mapping[str, Any], path: str = "") -> Iterator[tuple[str, Any]]:
@@ -166,22 +171,6 @@ def path_with_two_values(values: Mapping[str, Any]) -> str:
         if other != path:
             return f"{other} and {path} are two settings: keep the nested one"
     return ""
-
-
-def find(settings: Any, path: str) -> Any:
-    """Return the value at a dotted path such as ``db.pool_size``, or None if it is missing.
-
-    Raises InvalidArgument if the model has no such field, so that the path can never exist.
-    """
-    for name in path.split(".") if path else ():
-        if settings is None or isinstance(settings, Mapping):
-            settings = (settings or {}).get(name)
-        elif hasattr(settings, name):
-            settings = getattr(settings, name)
-        else:
-            text = f"the settings have no {path!r}: {type(settings).__name__} has no {name!r}"
-            raise InvalidArgument(text)
-    return settings
 
 
 def is_reference(value: Any) -> bool:

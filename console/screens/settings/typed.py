@@ -6,11 +6,14 @@ and round large integers.
 
 import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias, cast, get_args
 
 from ....base.text.nesting import MAX_DEPTH, TooDeep, parse_json
+from ....client.errors import InvalidArgument
+from ....client.recipes.configuration.paths import parse_path
 from ....client.recipes.configuration.values import differences
 from ...sentences import Sentence, say
 
@@ -23,7 +26,6 @@ ABSENT: Final = object()
 
 _INTEGER: Final = re.compile(r"[-+]?\d{1,1000}")
 _FLOAT: Final = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?")
-_DECODER: Final = json.JSONDecoder()
 
 
 class InvalidValue(ValueError):
@@ -120,27 +122,13 @@ def leaves(values: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def split_path(path: str) -> Sequence[str]:
-    """Split a path into names. As in TOML, a name that contains dots is quoted."""
-    return tuple(_names(path))
-
-
-def _names(path: str) -> Iterator[str]:
-    position = 0
-    while True:
-        if path.startswith('"', position):
-            try:
-                name, position = _DECODER.raw_decode(path, position)
-            except ValueError:
-                raise InvalidValue(say("settings.no-path", path)) from None
-        else:
-            end = path.find(".", position)
-            name, position = (path[position:], len(path)) if end < 0 else (path[position:end], end)
-        yield name
-        if position == len(path):
-            return
-        if path[position] != ".":
-            raise InvalidValue(say("settings.no-path", path))
-        position += 1
+    """Split a path into names. Raises InvalidValue, also for an item, which has no form field."""
+    with suppress(InvalidArgument):
+        steps = parse_path(path)
+        names = tuple(step for step in steps if isinstance(step, str))
+        if names and names == steps:
+            return names
+    raise InvalidValue(say("settings.no-path", path))
 
 
 def apply_changes(values: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:

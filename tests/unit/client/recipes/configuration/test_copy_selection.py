@@ -17,6 +17,12 @@ from etcd_pinwheel.client.recipes.configuration.selection import Selection
         ({"a": {"b": 1}}, {"a": 2}, "a", (), {"a": {"b": 1}}),
         ({"a": {"b": 1}}, {"a": 2}, "a.b", "a", {"a": 2}),
         ({"a.b": 1, "a": {"b": 1}}, {}, '"a.b"', (), {"a.b": 1}),
+        ({"a": [1, 1]}, {"a": [2, 2, 2]}, "a[1]", (), {"a": [2, 1, 2]}),
+        ({"a": [1, 1]}, {"a": [2]}, "a[1]", (), {"a": [2, 1]}),
+        ({"a": []}, {"a": [2]}, "a[0]", (), {"a": []}),
+        ({"a": [{"b": 1, "c": 1}]}, {"a": [{"b": 2}]}, None, "a[0].b", {"a": [{"b": 2, "c": 1}]}),
+        ({"a": [{"b": 1}, 1]}, {}, None, "a[0].b", {"a": [{}, 1]}),
+        ({"a": [1]}, {}, None, "a[0]", {"a": []}),
     ],
 )
 def test_selection(source, target, only, exclude, expected):
@@ -27,7 +33,9 @@ def test_selection(source, target, only, exclude, expected):
     ("only", "exclude", "message"),
     [
         ("x", (), "neither environment defines 'x'"),
-        (None, "list[0]", "neither environment defines"),
+        (None, "list[2]", "neither environment defines"),
+        ("list[1]", (), "'list' would have a gap"),
+        ("", (), "only must be a path"),
         ("a.b", (), "'a' is a section in only one environment"),
         (None, [{}], "exclude must be a path"),
         (5, (), "only must be a path"),
@@ -35,4 +43,4 @@ def test_selection(source, target, only, exclude, expected):
 )
 def test_invalid_selection(only, exclude, message):
     with pytest.raises(InvalidArgument, match=message):
-        Selection.of(only, exclude).apply({"a": {"b": 1}, "list": [1]}, {"a": 2})
+        Selection.of(only, exclude).apply({"a": {"b": 1}, "list": [1, 1]}, {"a": 2})
