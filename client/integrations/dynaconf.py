@@ -8,11 +8,10 @@
         ETCD_FOR_DYNACONF={"app": "billing", "endpoints": ["10.0.0.1:2379"]},
     )
 
-``ETCD_FOR_DYNACONF`` holds ``app``, the client configuration and, optionally, the ``inherits`` and
-``resolve`` arguments of ``client.settings``. The lowercased dynaconf environment selects the
-environment of the releases. ``settings.reload()`` reads them again.
-
-With ``"require_env": True``, loading fails if the environment has no release or etcd is down.
+``ETCD_FOR_DYNACONF`` holds ``app``, the client configuration and, optionally, the ``inherits``,
+``defaults``, ``resolve`` and ``require_env`` arguments of ``client.settings``. With
+``environments=True``, the lowercased dynaconf environment is its ``env``. ``settings.reload()``
+reads the releases again.
 
 Releases override files, and environment variables override releases.
 
@@ -28,9 +27,10 @@ from typing import Any, Final
 from dynaconf import base
 from dynaconf.loaders import env_loader
 
-from ..error_handler.retry_modes import is_outage
-from ..errors import EtcdError, InvalidArgument
-from ..recipes.configuration.values import all_values, below
+from ..errors import InvalidArgument
+from ..recipes.configuration.paths import below
+from ..recipes.configuration.resolving import resolve_all
+from ..recipes.configuration.values import all_values, resolved
 from ..runtime import events
 from ..runtime.waiting import call
 from .dynaconf_literals import IDENTIFIER as IDENTIFIER
@@ -43,7 +43,7 @@ from .dynaconf_literals import (
     source_metadata,
 )
 from .dynaconf_literals import OPTIONS as OPTIONS
-from .reading import read_stored, with_secrets
+from .reading import read_stored
 
 _INTERPRET: Final = "interpret_releases"
 _RESERVED: Final = re.compile(
@@ -75,7 +75,7 @@ def load(
     Args:
         obj: The dynaconf settings object to update.
         env: The environment to load. Defaults to the object's current environment.
-        silent: If true, skip the releases instead of raising when etcd is unreachable.
+        silent: Passed on to dynaconf's loader of environment variables.
         key: Load only this top-level setting (case-insensitive). None loads all settings.
         filename: Ignored. Part of dynaconf's loader interface.
         validate: Whether to run dynaconf's validators on the loaded values.
@@ -84,18 +84,18 @@ def load(
         InvalidArgument: ``ETCD_FOR_DYNACONF`` has no ``app``, or a name or option is invalid.
         ConfigError: The client configuration is invalid.
         SettingsError: A release is malformed, or refers to a secret and ``resolve`` is not set,
-            or the environment has no release and ``require_env`` is set.
-        EtcdError: The read failed. Temporary errors are raised only if ``silent`` is false or
-            ``require_env`` is set.
+            or the environment has no release.
+        EtcdError: The read failed. An outage is only logged if there are ``defaults`` and no
+            environment.
     """
     if options := obj.get(OPTIONS):
-        _load_releases(obj, dict(options), (env or obj.current_env).lower(), silent, key, validate)
+        _load_releases(obj, dict(options), (env or obj.current_env).lower(), key, validate)
     if env_loader not in obj.loaders:  # LOADERS_FOR_DYNACONF replaces the default loader.
         env_loader.load(obj, env, silent, key)
 
 
 def _load_releases(
-    obj: Any, client: dict[str, Any], env: str, silent: bool, key: str | None, validate: bool
+    obj: Any, client: dict[str, Any], env: str, key: str | None, validate: bool
 ) -> None:
     app, inherits, resolve = (client.pop(name, None) for name in ("app", "inherits", "resolve"))
     if app is None:
@@ -103,19 +103,20 @@ def _load_releases(
     interpret = client.pop(_INTERPRET, None)
     if not isinstance(interpret, bool | None):
         raise InvalidArgument(f"{_INTERPRET} in {OPTIONS} must be True or False; got {interpret!r}")
-    require_env = client.pop("require_env", False)
-    implicit_env = env == str(obj.get("MAIN_ENV_FOR_DYNACONF")).lower()  # environments=False
-    try:
-        values = read_stored(
-            app, env, inherits or (), client, require_env=require_env, implicit_env=implicit_env
-        )
-        if not interpret:
-            values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
-        values = with_secrets(values, resolve and (lambda name: literal(call(resolve, name))))
-    except EtcdError as error:
-        if silent and not require_env and is_outage(error):
-            return
-        raise
+    defaults, require_env = client.pop("defaults", None), client.pop("require_env", False)
+    values = read_stored(
+        app,
+        env,
+        inherits or (),
+        client,
+        defaults=defaults,
+        require_env=require_env,
+        implicit_env=env == str(obj.get("MAIN_ENV_FOR_DYNACONF")).lower(),  # environments=False
+    )
+    if not interpret:
+        values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
+    secrets = resolve_all(values, None if resolve is None else lambda name: call(resolve, name))
+    values = resolved(values, literal(secrets).__getitem__)
     if key is not None:
         wanted = _top_level_name(obj, key)
         values = {name: values[name] for name in values if _top_level_name(obj, name) == wanted}

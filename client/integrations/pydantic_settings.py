@@ -20,8 +20,11 @@ from pydantic_settings import BaseSettings, PydanticBaseSettingsSource
 
 from ..config import Config
 from ..recipes.configuration.base_settings import model_input
-from ..recipes.configuration.values import DEFAULT_ENV
-from .reading import read_stored, with_secrets
+from ..recipes.configuration.resolving import resolve_all
+from ..recipes.configuration.values import DEFAULT_ENV, resolved
+from ..runtime.waiting import call
+from .pydantic_errors import hide_secrets_in_errors
+from .reading import read_stored
 
 
 class EtcdSettingsSource(PydanticBaseSettingsSource):
@@ -49,16 +52,17 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
         app: The name of the application.
         client: The client configuration, such as ``{"endpoints": ["10.0.0.1:2379"]}``.
         env: The environment. Its settings override those of the ``"default"`` environment.
+            With any other name, a missing release is an error.
         inherits: Applications to inherit settings from. Later ones override earlier ones.
         resolve: A function that returns the secret for the name in a ``secret://<name>``
             reference. Required only if the settings contain such references.
-        require_env: Whether an ``env`` without a release is an error instead of a warning.
+        require_env: Whether the ``"default"`` environment also needs a release.
 
     Raises:
         InvalidArgument: An application or environment name is invalid.
         ConfigError: The client configuration is invalid.
         SettingsError: A release is malformed, or refers to a secret and ``resolve`` is None, or
-            the value for an ``AliasPath`` is not JSON, or a required ``env`` has no release.
+            the value for an ``AliasPath`` is not JSON, or a required release is missing.
         EtcdError: The releases could not be read from etcd.
     """
 
@@ -75,8 +79,9 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
     ) -> None:
         super().__init__(settings_cls)
         stored = read_stored(app, env, inherits, client, require_env=require_env)
-        values = with_secrets(stored, resolve)
-        self._values = model_input(settings_cls, values)
+        secrets = resolve_all(stored, None if resolve is None else lambda name: call(resolve, name))
+        self._values = model_input(settings_cls, resolved(stored, secrets.__getitem__))
+        hide_secrets_in_errors(settings_cls, stored, secrets)
 
     def get_field_value(self, field: FieldInfo, field_name: str) -> tuple[Any, str, bool]:
         """Look up the value of one field.

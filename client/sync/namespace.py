@@ -12,6 +12,7 @@ from ..keys import KeyLike, LeaseLike, to_bytes
 from ..recipes.configuration.values import DEFAULT_ENV, Section
 from .kv import KV
 lazy from ..operations.stm import Isolation
+lazy from ..recipes.configuration.options import SettingsArguments
 lazy from ..recipes.discovery.layouts import Layout
 lazy from ..recipes.mirroring.decoding import As
 lazy from ..recipes.periods import Every
@@ -27,7 +28,7 @@ lazy from .recipes.party import Party, new_party
 lazy from .recipes.registration import Registration, new_registration
 lazy from .recipes.releases import Releases, new_releases
 lazy from .recipes.services import Services, new_services
-lazy from .recipes.settings import LiveSettings, SettingsArguments, new_settings
+lazy from .recipes.settings import LiveSettings, new_settings
 lazy from .recipes.transaction import (
     SharedCounter,
     Transaction,
@@ -255,17 +256,19 @@ class Namespace(KV):
             model: A pydantic model, dataclass or TypedDict that validates the settings. By default
                 the settings are an unvalidated :class:`.Section`.
             env: The environment. Its settings override those of the ``default`` environment.
+                With any other name, opening fails unless the environment has a release, and this
+                application and the inherited ones each have one there or in ``default``.
             inherits: Other applications whose settings apply where this one defines none.
-            defaults: Values, or a file of values, with lower precedence than any release.
+            defaults: Values, or a file of values, with lower precedence than any release. Without
+                ``env``, the application also starts on them if etcd is down.
             cache_file: A file that stores the latest releases, for starting while etcd is down.
             labels: This instance's labels, for canary selection.
             instance: This instance's name, for canaries and reports. None uses the hostname.
             resolve: Called with ``name`` to resolve each value of the form ``secret://name``.
             check_interval: Seconds between polls that back up the watch, with 50% jitter.
             report: Whether to report in etcd which releases this instance runs.
-            require_env: Whether opening raises ``SettingsError``, instead of logging a warning, if
-                neither this application nor an inherited one has a release in ``env``. Starting
-                while etcd is down then needs a cache file with such a release.
+            require_env: Whether the ``default`` environment also needs a release, as every other
+                environment does.
             start_on_last_valid: Whether to start on the newest valid release, and log a warning, if
                 the current one is invalid. By default, opening then uses the cache file or raises
                 ``SettingsError``.

@@ -2,10 +2,9 @@
 
 import math
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from functools import partial
 from types import MappingProxyType, TracebackType
-from typing import Any, Final, Literal, Self, TypeAlias, TypedDict
+from typing import Any, Final, Literal, Self, TypeAlias
 
 from ....base import environment
 from ...arguments import Duration, flag, in_seconds, required_seconds, wait_seconds
@@ -19,26 +18,24 @@ from ...errors import (
 )
 from ...recipes.cache_file import cache_path
 from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
-from ...recipes.configuration.environments import EnvironmentRequired, MissingEnvironment, lacks_env
 from ...recipes.configuration.fallback import Fallback
 from ...recipes.configuration.files import read_defaults
-from ...recipes.configuration.model import checker
+from ...recipes.configuration.model import LiveModel
+from ...recipes.configuration.options import SettingsOptions
+from ...recipes.configuration.paths import ABSENT
 from ...recipes.configuration.release import (
     Layer,
     Pointer,
     layers,
     to_json,
-    unpublished,
 )
-from ...recipes.configuration.resolved_secrets import RESOLVED, private_copy
+from ...recipes.configuration.startup import ReleaseRequired, StartupRule
+from ...recipes.configuration.subscription import Subscription, WatchedPath
 from ...recipes.configuration.values import (
     DEFAULT_ENV,
-    Section,
-    find,
     merged,
     path_with_two_values,
     references,
-    resolved,
     same_names,
 )
 from ...runtime import events
@@ -70,50 +67,6 @@ Source: TypeAlias = Literal["etcd", "copy", "defaults"]
 """The origin of the current settings. ``"copy"`` is the cache file."""
 
 
-class SettingsArguments(TypedDict, total=False):
-    """The keyword arguments of :meth:`AsyncClient.settings`."""
-
-    env: str
-    inherits: str | Iterable[str]
-    defaults: Mapping[str, Any] | PathLike | None
-    cache_file: PathLike | None
-    labels: Mapping[str, str] | None
-    instance: str | None
-    resolve: Callable[[str], object] | None
-    check_interval: Duration
-    report: bool
-    require_env: bool
-    start_on_last_valid: bool
-
-
-@dataclass(frozen=True, slots=True)
-class SettingsOptions[M]:
-    """The validated arguments of ``settings()``."""
-
-    layers: tuple[Layer, ...]
-    check: Callable[[Mapping[str, Any]], M]
-    defaults: Mapping[str, Any]
-    cache_file: ReleaseCacheFile | None
-    instance: str
-    labels: Mapping[str, str]
-    resolve: Callable[[str], object] | None
-    check_interval_seconds: float
-    report: bool
-    require_env: bool = False
-    start_on_last_valid: bool = False
-
-    @property
-    def has_defaults(self) -> bool:
-        """Whether the application has defaults, from its model or ``defaults``, to run on."""
-        if self.defaults:
-            return True
-        try:
-            made = self.check({})
-        except SettingsError:
-            return False
-        return bool(made) if isinstance(made, Mapping) else True
-
-
 class _Secrets:
     """The secrets for one load. Each is resolved once, however many releases refer to it."""
 
@@ -133,7 +86,7 @@ class _Secrets:
                 self._failures[name] = type(error).__name__
         if name in self._failures:
             raise SettingsError(f"cannot resolve secret {name!r}: {self._failures[name]}")
-        return private_copy(self._found[name])
+        return self._found[name]
 
 
 class AsyncLiveSettings[M]:
@@ -149,7 +102,7 @@ class AsyncLiveSettings[M]:
         self._options = options
         self._reader = ReleaseReader(kv_of(core), options.layers)
         self._own = options.layers[-1]
-        self._callbacks: list[tuple[str, Callable[[Any], object]]] = []
+        self._subscriptions: list[Subscription] = []
         self._watch_loop = AsyncWatchLoop(
             core, self._follow, FIRST_BACKOFF_SECONDS, self._report_problem
         )
@@ -165,8 +118,10 @@ class AsyncLiveSettings[M]:
         """The releases that were last read, valid or not."""
         self._source: Source | None = None
         self._releases: Mapping[Layer, int] = {}
-        self.last_error = ""
-        """Why the settings may be stale (an outage or an invalid release), or an empty string."""
+        self._rejected: Mapping[Layer, int] = {}
+        """The releases that were last chosen, if they could not be applied."""
+        self._problem = ""
+        """Why the settings may be stale, or an empty string."""
         self._report = AsyncPresence(
             core, f"report of {self._own}", REPORT_TTL_SECONDS, self._report_entries
         )
@@ -189,33 +144,47 @@ class AsyncLiveSettings[M]:
         """The release number of each merged layer, for example ``{"billing/prod": 12}``."""
         return MappingProxyType({str(layer): number for layer, number in self._releases.items()})
 
+    @property
+    def last_error(self) -> str:
+        """Why the application may be running on stale settings, or an empty string.
+
+        The cause is an outage, an invalid release, or a callback whose latest call failed.
+        """
+        failures = (each.failure for each in tuple(self._subscriptions))
+        return "; ".join(filter(None, dict.fromkeys((self._problem, *failures))))
+
     def on_change[F: Callable[[Any], object]](self, path: str = "") -> Callable[[F], F]:
         """Register a callback for changes to part of the settings. Use it as a decorator.
 
-        The callback receives the new value at ``path``. The blocking client calls it on a dedicated
-        thread. The asyncio client also accepts a coroutine function. Exceptions go to
-        ``threading.excepthook`` or to the event loop's exception handler.
+        The callback receives the new value at ``path``, or None if the settings no longer have it.
+        The blocking client calls it on a dedicated thread. The asyncio client also accepts a
+        coroutine function. An exception shows in :attr:`last_error` until the callback next
+        succeeds, and goes to ``threading.excepthook`` or to the event loop's exception handler.
 
         Args:
-            path: A dotted path such as ``db`` or ``db.pool_size``. The default is all settings.
+            path: A path as a diff shows it, such as ``db``, ``db.hosts[0]`` or
+                ``logging.level."com.example"``. The default is all settings.
 
         Returns:
             A decorator that registers the function and returns it unchanged.
 
         Raises:
-            InvalidArgument: ``path`` is not a string, or is not in the model. If the settings are
-                not open yet, :meth:`open` checks the path instead.
+            InvalidArgument: ``path`` is malformed, or can never match. If the settings are not
+                open yet, :meth:`open` checks whether it can match.
         """
         if not isinstance(path, str):
             raise InvalidArgument(
                 f"path must be a string; got {path!r}."
                 ' Use @settings.on_change("db") or @settings.on_change()'
             )
+        watched = WatchedPath(self._options.model.model, path)
         if self._source is not None:
-            find(self._current, path)
+            watched.check(self._current)
 
         def register(function: F) -> F:
-            self._callbacks.append((path, check_callback("function", function)))
+            check_callback("function", function)
+            with self._condition:
+                self._subscriptions.append(Subscription(watched, function, self._current))
             self._start_callbacks()
             return function
 
@@ -257,19 +226,20 @@ class AsyncLiveSettings[M]:
         """Load the settings and start watching for releases. Entering ``async with`` calls this.
 
         If etcd is unreachable for the client's ``timeout``, the settings come from the cache file
-        or else the defaults until etcd is back. If the release is invalid, they come from the
-        newest valid release if ``start_on_last_valid`` is set, or else from the cache file.
+        until etcd is back. Without one, they come from the defaults if ``defaults`` was passed
+        without ``env``. If the release is invalid, they come from the newest valid release if
+        ``start_on_last_valid`` is set, or else from the cache file.
 
         Returns:
             This object.
 
         Raises:
-            SettingsError: The release is invalid, or is missing although ``require_env`` is set,
-                and there is no usable fallback. The message names the newest valid release, if one
-                is found, and the command that rolls back to it.
+            SettingsError: The release is invalid, or is missing although ``env`` is set, and
+                there is no usable fallback. The message names the newest valid release, if one is
+                found, and the command that rolls back to it.
             CallError: etcd rejected the read, or is unreachable and there is no usable fallback.
             InvalidArgument: The settings have already been opened or closed, or an
-                :meth:`on_change` path is not in the model.
+                :meth:`on_change` path can never match.
         """
         if self._open_called:
             raise InvalidArgument("settings can only be opened once; call settings() again")
@@ -278,8 +248,9 @@ class AsyncLiveSettings[M]:
             await self._begin()
             if self._watch_loop.is_over:
                 raise InvalidArgument(f"{self!r} was closed while opening")
-            for path, _ in self._callbacks:
-                find(self._current, path)
+            for subscription in self._subscriptions:
+                subscription.path.check(self._current)
+                subscription.known = self._current
             self._start_callbacks()
             self._watch_loop.start(self._watch_loop.run)
         except BaseException:
@@ -296,7 +267,7 @@ class AsyncLiveSettings[M]:
         try:
             await self._refresh(secrets)
         except SettingsError as error:  # the last valid settings are better than none
-            if isinstance(error, EnvironmentRequired) and self._options.cache_file is None:
+            if isinstance(error, ReleaseRequired) and self._options.cache_file is None:
                 raise SettingsError(str(error)) from None
             await self._begin_on_last_valid(error, secrets)
             self._report_problem(error)
@@ -304,12 +275,14 @@ class AsyncLiveSettings[M]:
             if not is_outage(error):
                 raise
             cache_problem = await self._use_cache_file()
-            if cache_problem and not await self._use_defaults():
-                note = f"{cache_problem}, and the defaults are insufficient"
-                because = " with require_env=True" if self._options.require_env else ""
-                error.add_note(f"settings of {self._own}: {note}{because}")
+            if cache_problem and (defaults_problem := await self._use_defaults()):
+                advice = "" if self._options.cache_file else "; pass cache_file= to start offline"
+                note = f"{cache_problem}, and {defaults_problem}{advice}"
+                error.add_note(f"settings of {self._own}: {note}")
                 raise
             self._report_problem(f"{error}; {cache_problem}" if cache_problem else error)
+            if self._source == "defaults":
+                self._options.startup.warn_of_defaults(self._problem)
             self._poll_in_seconds = self._watch_loop.backoff.next_seconds()
 
     async def _begin_on_last_valid(self, error: SettingsError, secrets: _Secrets) -> None:
@@ -329,12 +302,12 @@ class AsyncLiveSettings[M]:
 
     async def _find_fallback(self, cause: SettingsError, secrets: _Secrets) -> Fallback | None:
         """Return the newest valid releases, or None if there are none or the search fails."""
-        if isinstance(cause, EnvironmentRequired):  # No earlier release can fix that.
+        if isinstance(cause, ReleaseRequired):  # No earlier release can fix that.
             return None
         options = self._options
 
         async def accepts(releases: Releases) -> bool:
-            if options.require_env and lacks_env(options.layers, releases):
+            if not options.startup.accepts(releases):
                 return False
             try:
                 await self._validate(self._merge(releases), secrets)
@@ -386,16 +359,21 @@ class AsyncLiveSettings[M]:
         pointers, revision = await self._reader.pointers()
         self._watch_pointers(revision)
         chosen = {layer: self._choose(layer, data) for layer, data in pointers.items()}
-        releases = await self._reader.read(chosen)
-        if releases == self._seen and not self.last_error:
+        try:
+            await self._apply(await self._reader.read(chosen), secrets)
+        except SettingsError:
+            self._rejected = chosen
+            raise
+        self._rejected = {}
+
+    async def _apply(self, releases: Releases, secrets: _Secrets | None) -> None:
+        if releases == self._seen and not self._problem:
             return
-        if lacks_env(self._options.layers, releases):
-            if self._options.require_env:
-                raise EnvironmentRequired(str(await self._reader.missing_env()))
-            if self._seen is None and self._own.env != DEFAULT_ENV:
-                (await self._reader.missing_env()).warn()
-        if self._seen is None and not self._options.has_defaults:
-            self._warn(unpublished(self._options.layers, releases))
+        startup = self._options.startup
+        if not startup.accepts(releases):
+            raise startup.rejection(releases, await self._reader.missing_env())
+        if self._seen is None:
+            startup.warn_of_unpublished(releases)
         self._seen = releases
         await self._use(releases, "etcd", secrets)
         await self._write_cache_file(releases)
@@ -412,8 +390,8 @@ class AsyncLiveSettings[M]:
 
     async def _resync(self, seconds: float) -> None:
         await self._watch_loop.catch_up(seconds)
-        if self.last_error:  # the test's values are still the last valid ones
-            raise SettingsError(f"{self.last_error}; publish valid settings in a session fixture")
+        if self._problem:  # the test's values are still the last valid ones
+            raise SettingsError(f"{self._problem}; publish valid settings in a session fixture")
 
     def _choose(self, layer: Layer, pointer: bytes | None) -> int:
         """Return the release number to use, or 0. Raise SettingsError if the pointer is gone."""
@@ -434,28 +412,26 @@ class AsyncLiveSettings[M]:
             if cached is None:
                 return f"cache file {cache_file.path} does not exist yet"
             releases, warning = cached
-            if lacks_env(self._options.layers, releases):
-                if self._options.require_env:
-                    return f"cache file {cache_file.path} has no release of {self._own.env!r}"
-                if self._seen is None:  # Otherwise, the name was checked against etcd.
-                    MissingEnvironment(self._own, incomplete="starting from the cache file").warn()
+            if not self._options.startup.accepts(releases):
+                return f"cache file {cache_file.path} lacks a required release"
             await self._use(releases, "copy")
         except SettingsError as error:
             return f"cache file {cache_file.path} cannot be used: {error}"
         self._warn(f"using cache file {cache_file.path}, but {warning}" if warning else "")
         return ""
 
-    async def _use_defaults(self) -> bool:
-        """Apply the defaults, and return whether they are sufficient on their own."""
-        if self._options.require_env:
-            return False
-        if self._options.check is Section and not self._options.defaults:
-            return False
+    async def _use_defaults(self) -> str:
+        """Apply the defaults. Return the reason if that fails, otherwise an empty string."""
+        startup = self._options.startup
+        if startup.requires_release:
+            return "defaults cannot replace the release of an environment"
+        if not startup.has_defaults:
+            return "defaults= was not passed"
         try:
             await self._use({}, "defaults")
-        except SettingsError:
-            return False
-        return True
+        except SettingsError as error:
+            return f"the defaults are invalid: {error}"
+        return ""
 
     async def _use(
         self, releases: Releases, source: Source, secrets: _Secrets | None = None
@@ -465,25 +441,21 @@ class AsyncLiveSettings[M]:
         if twice := same_names(values):  # names in releases are always strings
             twice += "; quote the name in the defaults so that releases override it"
         self._warn(path_with_two_values(values) or twice)
-        new, used = await self._validate(values, secrets or _Secrets(self._options.resolve))
-        if used:
-            RESOLVED.record(values, used, new)
+        new = await self._validate(values, secrets or _Secrets(self._options.resolve))
         with self._condition:
             self._current, self._source = new, source if releases else "defaults"
             self._releases = {layer: number for layer, (number, _) in releases.items()}
-            self.last_error = "" if source == "etcd" else self.last_error
+            self._problem = "" if source == "etcd" else self._problem
             self._condition.notify_all()
 
     def _merge(self, releases: Releases) -> dict[str, Any]:
         layers = [releases[each][1] for each in self._options.layers if each in releases]
         return merged([self._options.defaults, *layers])
 
-    async def _validate(
-        self, values: Mapping[str, Any], secrets: _Secrets
-    ) -> tuple[M, Mapping[str, object]]:
-        """Return the model's instance and the secrets in it. Raises SettingsError."""
+    async def _validate(self, values: Mapping[str, Any], secrets: _Secrets) -> M:
+        """Return the model's instance. Raises SettingsError."""
         used = {name: await secrets.get(name) for name in references(values)}
-        return self._options.check(resolved(values, used.__getitem__)), used
+        return self._options.model.load(values, used)
 
     # Background work
 
@@ -508,9 +480,9 @@ class AsyncLiveSettings[M]:
     def _start_callbacks(self) -> None:
         """Start the callback worker, if there are callbacks and the settings are open."""
         with self._condition:
-            if self._callbacks and self._source is not None and self._callback_worker is None:
+            if self._subscriptions and self._source is not None and self._callback_worker is None:
                 self._callback_worker = self._watch_loop.start(
-                    partial(self._run_callbacks, self._current)
+                    partial(self._run_callbacks, self._subscriptions[0].known)
                 )
 
     async def _run_callbacks(self, known: M | None) -> None:
@@ -519,11 +491,24 @@ class AsyncLiveSettings[M]:
             await self._wait_for_change(known)
             if self._watch_loop.is_over:
                 return
-            new = self._current
-            for path, callback in tuple(self._callbacks):
-                if (after := find(new, path)) != find(known, path):
-                    await call_back(callback, after)
-            known = new
+            with self._condition:  # A callback that is added later already knows newer settings.
+                known, subscriptions = self._current, tuple(self._subscriptions)
+            for subscription in subscriptions:
+                await call_back(partial(self._notify, subscription), known)
+
+    async def _notify(self, subscription: Subscription, settings: M | None) -> None:
+        earlier_failure = subscription.failure
+        try:
+            if (value := subscription.change_in(settings)) is not ABSENT:
+                await call(subscription.function, value)
+                subscription.failure = ""
+        except BaseException as error:
+            if not self._watch_loop.is_over:  # Closing cancels a callback.
+                subscription.record_failure(error)
+            raise
+        finally:
+            if subscription.failure != earlier_failure:
+                self._report.refresh()
 
     def _watch_pointers(self, revision: int) -> None:
         loop = self._watch_loop
@@ -541,9 +526,9 @@ class AsyncLiveSettings[M]:
 
     def _report_problem(self, problem: Exception | str) -> None:
         text = problem if isinstance(problem, str) else events.describe(problem)
-        if text and text != self.last_error:
+        if text and text != self._problem:
             events.recipe_failing(f"settings of {self._own}", text)
-        self.last_error = text
+        self._problem = text
         self._report.refresh()
 
     def _warn(self, reason: str) -> None:
@@ -552,12 +537,19 @@ class AsyncLiveSettings[M]:
 
     def _report_entries(self, lease_id: int) -> Entries:
         """Return the status report: this instance's name, labels and releases."""
+        rejected = {
+            str(layer): number
+            for layer, number in self._rejected.items()
+            if number and number != self._releases.get(layer)
+        }
         fields = {
             "instance": self._options.instance,
             "releases": dict(self.releases),
+            "layers": [str(layer) for layer in self._options.layers],
+            "rejected": rejected,
             "source": self._source,
             "trouble": self.last_error,
-            "labels": {str(name): str(value) for name, value in self._options.labels.items()},
+            "labels": self._options.labels,
         }
         return {f"{self._own.instances}{lease_id:x}": to_json(fields)}
 
@@ -582,17 +574,19 @@ def new_settings(
     """Implement :meth:`AsyncClient.settings`."""
     namespace = core.full_key(b"").decode(errors="backslashreplace")
     path = cache_path(cache_file, is_isolated=uses_test_server(core))
+    parts = layers(app, env, inherits)
+    requires_release = flag("require_env", require_env) or env != DEFAULT_ENV
     options = SettingsOptions(
-        layers(app, env, inherits),
-        checker(model),
-        read_defaults(defaults),
-        None if path is None else ReleaseCacheFile(path, namespace),
-        environment.current().hostname() if instance is None else instance,
-        dict(labels or {}),
-        None if resolve is None else check_callback("resolve", resolve),
-        required_seconds("check_interval", check_interval),
-        flag("report", report),
-        flag("require_env", require_env),
-        flag("start_on_last_valid", start_on_last_valid),
+        layers=parts,
+        model=LiveModel(model),
+        defaults=read_defaults(defaults),
+        startup=StartupRule(parts, requires_release, has_defaults=defaults is not None),
+        cache_file=None if path is None else ReleaseCacheFile(path, namespace),
+        instance=environment.current().hostname() if instance is None else instance,
+        labels={str(name): str(value) for name, value in (labels or {}).items()},
+        resolve=None if resolve is None else check_callback("resolve", resolve),
+        check_interval_seconds=required_seconds("check_interval", check_interval),
+        report=flag("report", report),
+        start_on_last_valid=flag("start_on_last_valid", start_on_last_valid),
     )
     return AsyncLiveSettings(core, options)

@@ -1,21 +1,10 @@
 """Detection of an environment without a release, whose name is probably misspelled."""
 
-from collections.abc import Container, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ...errors import SettingsError
-from ...runtime import events
 from .release import Layer
 from .values import DEFAULT_ENV
-
-
-class EnvironmentRequired(SettingsError):
-    """An environment that has no release although ``require_env`` is set."""
-
-
-def lacks_env(wanted: Sequence[Layer], found: Container[Layer]) -> bool:
-    """Return whether no application, own or inherited, has a release in the chosen environment."""
-    return not any(layer.env == wanted[-1].env and layer in found for layer in wanted)
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,11 +28,6 @@ class MissingEnvironment:
         names = ", ".join(map(repr, self.others)) or ("unknown" if self.incomplete else "none")
         caveat = f" ({self.incomplete})" if self.incomplete else ""
         return f"published environments: {names}{caveat}"
-
-    def warn(self) -> None:
-        """Log a warning if the name may be misspelled."""
-        if self.may_be_misspelled:
-            events.settings_env_unknown(self.layer.app, self.layer.env, self.others, str(self))
 
     def __str__(self) -> str:
         return f"{self.layer.app!r} has no active release in {self.layer.env!r}; {self.hint}"

@@ -109,7 +109,7 @@ async def unopened_registration(cluster, etcd):
 
 async def misspelled_environment(cluster, etcd):
     await etcd.releases("shop", env="prod").publish({"db": "prod-db"})
-    await etcd.settings("shop", env="production", require_env=True).open()
+    await etcd.settings("shop", env="production").open()
 
 
 SIMULATED = {

@@ -60,11 +60,8 @@ def test_dynaconf(server: LocalMember, direct: Client, proxy: FaultProxy) -> Non
     direct.releases("billing").publish({"name": "new"})
     found.reload()
     assert found.name == "new"
-    assert settings(proxy.endpoint).get("name") is None, "silently, as dynaconf's loaders do"
-    from etcd_pinwheel.client.integrations import dynaconf
-
     with pytest.raises(EtcdError):
-        dynaconf.load(settings(proxy.endpoint), silent=False)
+        settings(proxy.endpoint, env="production").get("name")
 
 
 def test_dynaconf_with_files_and_variables(
@@ -72,7 +69,6 @@ def test_dynaconf_with_files_and_variables(
     direct: Client,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
-    proxy: FaultProxy,
 ) -> None:
     """Releases override files and replace whole lists. Environment variables override both."""
     file = tmp_path / "settings.toml"
@@ -84,25 +80,23 @@ def test_dynaconf_with_files_and_variables(
     direct.releases("billing", env="prod").publish(released)
     monkeypatch.setenv("DYNACONF_POOL", "9")
     monkeypatch.setenv("DYNACONF_DB__SIZE", "8")
-    proxy.refuse()
 
     def read(found: Any) -> Any:
         return found.pool, found.allowed, dict(found.db)
 
     def settings(endpoint: str, env: str) -> Any:
-        timeout = WAIT_SECONDS if endpoint == server.endpoint else 0.3
         return Dynaconf(
             environments=True,
             env=env,
             settings_files=[str(file)],
             LOADERS_FOR_DYNACONF=LOADERS,
-            ETCD_FOR_DYNACONF={"app": "billing", "endpoints": [endpoint], "timeout": timeout},
+            ETCD_FOR_DYNACONF={"app": "billing", "endpoints": [endpoint], "timeout": WAIT_SECONDS},
         )
 
     from_file = (9, ["localhost"], {"hosts": ["a"], "user": "ann", "size": 8})
     merged = (9, ["prod.example"], {"hosts": ["b"], "user": "ann", "size": 8})
     assert read(settings(server.endpoint, "prod")) == merged
-    assert read(settings(proxy.endpoint, "prod")) == from_file
+    direct.releases("billing", env="test").publish({})
     other = settings(server.endpoint, "test")
     assert read(other) == from_file
     assert read(other.from_env("prod")) == read(other.from_env("test").from_env("prod")) == merged

@@ -1,5 +1,7 @@
 """Misspelled environments, and copies between environments."""
 
+import json
+
 import pytest
 from dynaconf import Dynaconf
 from pydantic_settings import BaseSettings
@@ -24,21 +26,14 @@ def load(client, env="production", app="shop", **options):
         return settings.current.db
 
 
-def warnings(logged, field="reason"):
-    return [each[field] for each in logged if each["event"] == "settings_env_unknown"]
-
-
-def test_only_published_environments_of_the_namespace_are_named(etcd, logged):
+def test_only_published_environments_of_the_namespace_are_named(etcd):
     team = etcd.namespace("team/")
     publish(team)
     team.put("settings/shop/typo/instances/1", "{}")
     team.put("settings/shop/prod", "unrelated")
     etcd.releases("shop", env="production").publish({})
-    assert load(team) == "test"
-    assert warnings(logged) == [MESSAGE]
-    assert warnings(logged, "environments") == [["default", "prod"]]
-    with pytest.raises(SettingsError, match=f"^{MESSAGE}$"):
-        load(team, require_env=True)
+    with pytest.raises(SettingsError, match=f"^{MESSAGE}; check the names, or publish"):
+        load(team)
 
 
 def test_an_existing_environment_needs_no_listing(direct, monkeypatch):
@@ -46,32 +41,25 @@ def test_an_existing_environment_needs_no_listing(direct, monkeypatch):
     direct.releases("shop", env="empty").publish({})
     monkeypatch.delattr(ReleaseReader, "missing_env")
     assert load(direct, "prod") == "prod"
-    assert load(direct, "empty", require_env=True) == "test"
-    assert load(direct, "prod", app="cart", inherits="shop", require_env=True) == "prod"
+    assert load(direct, "empty") == "test"
 
 
-def test_an_application_with_only_default_settings_is_not_warned(etcd, logged):
-    etcd.releases("shop").publish({"db": "test"})
-    assert (load(etcd), warnings(logged)) == ("test", [])
-
-
-def test_fallbacks_do_not_hide_the_mistake(direct, proxy, tmp_path, logged):
+def test_a_cache_file_without_the_environment_does_not_hide_the_mistake(direct, proxy, tmp_path):
     publish(direct)
     good, bad = tmp_path / "good", tmp_path / "bad"
     load(direct, "prod", cache_file=good)
-    load(direct, cache_file=bad)
+    layers = ["shop/default", "shop/production"]
+    bad.write_text(json.dumps({"layers": layers, layers[0]: {"release": 1, "values": {"db": "a"}}}))
     with pytest.raises(SettingsError, match=MESSAGE):
-        load(direct, cache_file=bad, require_env=True)
+        load(direct, cache_file=bad)
     proxy.refuse()
     with Client(proxy.endpoint, timeout=0.2) as offline:
-        assert load(offline, "prod", cache_file=good, require_env=True) == "prod"
-        assert load(offline, cache_file=bad) == "test"
-        assert "starting from the cache file" in warnings(logged)[-1]
-        with pytest.raises(CallError, match="has no release of 'production'"):
-            load(offline, cache_file=bad, defaults={"db": "local"}, require_env=True)
+        assert load(offline, "prod", cache_file=good) == "prod"
+        with pytest.raises(CallError, match="lacks a required release"):
+            load(offline, cache_file=bad, defaults={"db": "local"})
 
 
-def test_a_user_who_cannot_list_environments_still_starts(logged):
+def test_a_user_who_cannot_list_environments_learns_what_is_missing():
     with LocalMember() as member, Client(member.endpoint, timeout=30) as root:
         publish(root)
         for name in ("root", "app"):
@@ -82,19 +70,17 @@ def test_a_user_who_cannot_list_environments_still_starts(logged):
             root.auth.grant_permission("app", f"settings/shop/{env}/", prefix=True)
         root.auth.enable()
         with Client(member.endpoint, username="app", password="password", timeout=30) as app:
-            assert load(app) == "test"
-            assert "no permission to list 'settings/shop/'" in warnings(logged)[0]
+            with pytest.raises(SettingsError, match="no permission to list 'settings/shop/'"):
+                load(app)
             with pytest.raises(PermissionDenied, match="check the names in 'settings/shop/prd/'"):
                 load(app, "prd")
 
 
-def test_pydantic_settings(server, direct, logged):
+def test_pydantic_settings(server, direct):
     publish(direct)
-    options = {"env": "production", "client": {"endpoints": [server.endpoint]}}
-    EtcdSettingsSource(BaseSettings, "shop", **options)
-    assert warnings(logged) == [MESSAGE]
+    client = {"endpoints": [server.endpoint]}
     with pytest.raises(SettingsError, match=MESSAGE):
-        EtcdSettingsSource(BaseSettings, "shop", require_env=True, **options)
+        EtcdSettingsSource(BaseSettings, "shop", env="production", client=client)
 
 
 def test_dynaconf(server, direct, proxy, logged):
@@ -106,13 +92,17 @@ def test_dynaconf(server, direct, proxy, logged):
         ).db
 
     publish(direct)
-    assert (read(None), read("prod", require_env=True), warnings(logged)) == ("test", "prod", [])
-    assert (read("production"), warnings(logged)) == ("test", [MESSAGE])
+    local = {"db": "local"}
+    assert (read(None, defaults=local), read("prod")) == ("test", "prod")
     with pytest.raises(SettingsError, match=MESSAGE):
-        read("production", require_env=True)
+        read("production")
     proxy.refuse()
-    with pytest.raises(CallError):
-        read("prod", require_env=True, endpoints=[proxy.endpoint], timeout=0.2)
+    offline = {"endpoints": [proxy.endpoint], "timeout": 0.2}
+    for env, options in ((None, {}), ("prod", {"defaults": local})):
+        with pytest.raises(CallError):
+            read(env, **options, **offline)
+    assert read(None, defaults=local, **offline) == "local"
+    assert logged[-1]["event"] == "settings_fallback"
 
 
 def test_a_partial_copy_keeps_a_concurrent_change(direct, monkeypatch):

@@ -1,0 +1,91 @@
+"""Applications that start while etcd is down, or while their releases are missing."""
+
+import asyncio
+from dataclasses import dataclass
+
+import pytest
+
+from etcd_pinwheel import AsyncClient, CallError, SettingsError
+from tests.support.faults.simulated import outage, simulated, until
+
+pytestmark = simulated(size=1)
+
+
+@dataclass(frozen=True)
+class Settings:
+    db: str = "development"
+
+
+def reasons(logged, event):
+    return [each["reason"] for each in logged if each["event"] == event]
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ({}, "defaults= was not passed; pass cache_file="),
+        ({"env": "prod"}, "environment; pass cache_file="),
+        ({"env": "prod", "defaults": {"db": "local"}}, "environment; pass cache_file="),
+        ({"require_env": True, "defaults": {"db": "local"}}, "environment; pass cache_file="),
+        ({"defaults": {"db": 5}}, "the defaults are invalid: db: "),
+    ],
+)
+async def test_an_outage_stops_startup(etcd_cluster, options, advice):
+    async with AsyncClient() as etcd:
+        with outage(etcd_cluster), pytest.raises(CallError, match=advice):
+            await etcd.settings("shop", Settings, **options).open()
+
+
+@pytest.mark.parametrize(("defaults", "db"), [({}, "development"), ({"db": "local"}, "local")])
+async def test_defaults_without_an_environment_apply_with_a_warning(
+    etcd_cluster, logged, defaults, db
+):
+    async with AsyncClient() as etcd:
+        await etcd.releases("shop").publish({"db": "published"})
+        with outage(etcd_cluster):
+            settings = await etcd.settings("shop", Settings, defaults=defaults).open()
+            assert (settings.source, settings.current.db) == ("defaults", db)
+        await until(lambda: settings.current.db == "published", 60)
+    (reason,) = reasons(logged, "settings_fallback")
+    assert reason.startswith("starting on the defaults: ")
+
+
+@pytest.mark.parametrize(
+    ("app", "options", "problem"),
+    [
+        ("shop", {"env": "production"}, "published environments: 'prod'"),
+        ("shpo", {"env": "prod"}, "published environments: none"),
+        ("common", {"env": "prod"}, "published environments: 'default'"),
+        ("shpo", {"env": "prod", "inherits": "shop"}, "published for shpo/default, shpo/prod;"),
+        ("shop", {"env": "prod", "inherits": "comon"}, "published for comon/default, comon/prod;"),
+        ("shop", {"require_env": True}, "no active release in 'default'"),
+    ],
+)
+async def test_a_missing_release_stops_startup(etcd_cluster, app, options, problem):
+    async with AsyncClient() as etcd:
+        await etcd.releases("shop", env="prod").publish({"db": "production"})
+        await etcd.releases("common").publish({})
+        with pytest.raises(SettingsError, match=problem):
+            await etcd.settings(app, Settings, defaults={"db": "local"}, **options).open()
+
+
+async def test_an_inherited_release_satisfies_the_environment(etcd_cluster):
+    async with AsyncClient() as etcd:
+        await etcd.releases("common", env="prod").publish({"db": "production"})
+        await etcd.releases("shop").publish({})
+        async with etcd.settings("shop", Settings, env="prod", inherits="common") as settings:
+            assert settings.current.db == "production"
+
+
+@pytest.mark.parametrize("options", [{}, {"defaults": {"db": "local"}}])
+async def test_without_an_environment_a_missing_release_is_logged_once(
+    etcd_cluster, logged, options
+):
+    async with (
+        AsyncClient() as etcd,
+        etcd.settings("shop", Settings, check_interval=20, **options) as settings,
+    ):
+        await asyncio.sleep(200)
+        assert (settings.source, settings.last_error) == ("defaults", "")
+    (reason,) = reasons(logged, "settings_doubtful")
+    assert reason.startswith("nothing is published for shop/default:")
