@@ -7,6 +7,7 @@ import click
 
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Release, layers
+from ....client.recipes.configuration.release_state import BasedOn
 from ....client.recipes.configuration.values import DEFAULT_ENV
 from ....client.sync.recipes.release_reader import ReleaseReader
 from ....client.sync.recipes.releases import Releases
@@ -29,6 +30,21 @@ require_env_option: Final = click.option(
 )
 comment_option: Final = click.option("-m", "--comment", help="Describe the change in the history.")
 author_option: Final = click.option("--author", help="The author to record.  [default: your login]")
+
+
+def _number_or_token(_: click.Context, __: click.Parameter, word: str | None) -> BasedOn:
+    try:
+        return None if word is None else int(word)
+    except ValueError:
+        return word
+
+
+based_on_option: Final = click.option(
+    "--based-on",
+    metavar="NUMBER|TOKEN",
+    callback=_number_or_token,
+    help="Fail unless this release is active, or 'state' still prints this token.",
+)
 
 
 def releases_of(session: Session, app: str, env: str) -> Releases:

@@ -1,29 +1,33 @@
 """The ``settings`` commands for canary releases, which the command names call trials."""
 
 from collections.abc import Mapping, Sequence
+from textwrap import shorten
 from typing import Final
 
 import click
 
+from ....base.text.escaping import escape_line
+from ....client.errors import CanaryRejected
 from ....client.recipes.configuration.file_options import FileOptions
 from ....client.recipes.configuration.release import Release
-from ...exits import BadArguments
+from ....client.recipes.configuration.release_state import BasedOn, CanaryChange
+from ...exits import BadArguments, Failure
 from ...flags import Verb
 from ...session import Session, with_session
 from .arguments import (
     active_values,
     app_argument,
     author_option,
+    based_on_option,
     check_env,
     comment_option,
     env_option,
     number_argument,
-    releases_of,
     require_env_option,
 )
 from .checks import CheckedReleases, Checks, with_checks
 from .files import read_for_publishing, with_file_options
-from .reports import ACTIVE_STATE, canary_scope, report_dry_run, report_ended, report_state
+from .reports import ACTIVE_STATE, canary_scope, report_change, report_dry_run
 
 
 def _parse_labels(_: click.Context, __: click.Parameter, words: Sequence[str]) -> dict[str, str]:
@@ -44,11 +48,8 @@ _label_option: Final = click.option(
     callback=_parse_labels,
     help="Select only instances with this label. Repeatable.",
 )
-_percent_option: Final = click.option(
-    "--percent",
-    type=float,
-    default=100.0,
-    help="Select this percentage of the matching instances.  [default: 100]",
+_force_option: Final = click.option(
+    "--force", is_flag=True, help="Continue even if none of the running instances is selected."
 )
 
 
@@ -58,9 +59,16 @@ _percent_option: Final = click.option(
 @env_option
 @require_env_option
 @_label_option
-@_percent_option
+@click.option(
+    "--percent",
+    type=float,
+    default=100.0,
+    help="Select this percentage of the matching instances.  [default: 100]",
+)
+@_force_option
 @comment_option
 @author_option
+@based_on_option
 @with_file_options
 @with_checks
 @with_session
@@ -72,8 +80,10 @@ def trial(
     require_env: bool,
     labels: Mapping[str, str],
     percent: float,
+    force: bool,
     comment: str | None,
     author: str | None,
+    based_on: BasedOn,
     options: FileOptions,
     checks: Checks,
 ) -> None:
@@ -81,17 +91,22 @@ def trial(
     releases = CheckedReleases(session, app, env, checks)
     values = read_for_publishing(file, options)
     check_env(session, app, env, required=require_env)
-    release = releases.start_trial(
-        values,
-        labels=labels,
-        percent=percent,
-        author=author,
-        comment=comment or "",
-    )
-    if checks.dry_run:
-        _report_planned_canary(session, checks, releases, release, labels, percent)
-    else:
-        _report_canary(session, release.number, labels, percent)
+
+    def start(token: str) -> Release:
+        if not force:
+            _check_reach(releases, None, labels, percent)
+        return releases.start_trial(
+            values,
+            labels=labels,
+            percent=percent,
+            author=author,
+            comment=comment or "",
+            based_on=token,
+        )
+
+    release = releases.on_one_state(based_on, start)
+    change = CanaryChange(release.canary, release.token, release.reach)
+    _report_canary(session, releases, checks, change, release)
 
 
 @click.command(cls=Verb, short_help="Change which instances run a canary release.")
@@ -99,7 +114,10 @@ def trial(
 @number_argument
 @env_option
 @_label_option
-@_percent_option
+@click.option("--no-labels", is_flag=True, help="Select instances whatever their labels.")
+@click.option("--percent", type=float, help="Select this percentage of the matching instances.")
+@_force_option
+@based_on_option
 @with_checks
 @with_session
 def widen(
@@ -108,85 +126,149 @@ def widen(
     number: int,
     env: str,
     labels: Mapping[str, str],
-    percent: float,
+    no_labels: bool,
+    percent: float | None,
+    force: bool,
+    based_on: BasedOn,
     checks: Checks,
 ) -> None:
     """Change which instances run the canary release NUMBER.
 
-    Raising the percentage keeps the instances that were already selected. The labels replace the
-    canary's current ones, so repeat those that still apply.
+    A limit that you do not pass stays. Raising the percentage keeps the instances that were already
+    selected. --label replaces all of the canary's labels.
     """
+    if labels and no_labels:
+        raise BadArguments("--label and --no-labels cannot be combined")
+    if not (labels or no_labels) and percent is None:
+        hint = "to select all instances, pass --no-labels --percent 100"
+        raise BadArguments(f"--label, --no-labels or --percent is required; {hint}")
+    new_labels = labels if labels or no_labels else None
     releases = CheckedReleases(session, app, env, checks)
-    releases.validate(number)
-    releases.widen_trial(number, labels=labels, percent=percent)
-    if checks.dry_run:
-        _report_planned_canary(session, checks, releases, releases.get(number), labels, percent)
-    else:
-        _report_canary(session, number, labels, percent)
+    release = releases.get_valid(number)
+
+    def change(token: str) -> CanaryChange:
+        if not force:
+            _check_reach(releases, number, new_labels, percent)
+        return releases.widen_trial(number, labels=new_labels, percent=percent, based_on=token)
+
+    _report_canary(session, releases, checks, releases.on_one_state(based_on, change), release)
 
 
 @click.command(cls=Verb, short_help="Activate a canary release for all instances.")
 @app_argument
 @number_argument
 @env_option
+@click.option("--force", is_flag=True, help="Continue even if instances have rejected the release.")
+@author_option
+@based_on_option
 @with_checks
 @with_session
-def promote(session: Session, app: str, number: int, env: str, checks: Checks) -> None:
-    """Activate release NUMBER for all instances, and end the canaries of earlier releases."""
+def promote(
+    session: Session,
+    app: str,
+    number: int,
+    env: str,
+    force: bool,
+    author: str | None,
+    based_on: BasedOn,
+    checks: Checks,
+) -> None:
+    """Activate the canary release NUMBER for all instances, and end earlier canaries."""
     releases = CheckedReleases(session, app, env, checks)
-    releases.validate(number)
-    before = releases.trials()
+    release = releases.get_valid(number)
+    try:
+        change = releases.promote(number, force=force, author=author, based_on=based_on)
+    except CanaryRejected:
+        reach = releases.reach(number)
+        names = escape_line(shorten(", ".join(dict.fromkeys(reach.rejected_by)), 120))
+        raise Failure(
+            f"nothing was changed: {len(reach.rejected_by)} of {reach.selected} selected instances"
+            f" rejected release {number}: {names}; see 'pinwheel settings users' for their errors,"
+            " and run end-trial or pass --force"
+        ) from None
     if checks.dry_run:
-        ended = [canary for canary in before if canary.release < number]
-        report_dry_run(
-            session.out,
-            checks.masking,
-            active_values(releases),
-            releases.get(number),
-            "active",
-            ended,
-        )
-        return
-    releases.promote(number)
-    remaining = {number, *(canary.release for canary in releases.trials())}
-    report_state(session.out, number, ACTIVE_STATE, f"Release {number} is active.")
-    report_ended(session.out, [canary for canary in before if canary.release not in remaining])
+        before = active_values(releases)
+        report_dry_run(session.out, checks.masking, before, release, "active", change.ended_trials)
+    else:
+        report_change(session.out, number, ACTIVE_STATE, f"Release {number} is active.", change)
 
 
 @click.command("end-trial", cls=Verb, short_help="Abort a canary release.")
 @app_argument
 @number_argument
 @env_option
+@author_option
+@based_on_option
 @with_session
-def end_trial(session: Session, app: str, number: int, env: str) -> None:
+def end_trial(
+    session: Session, app: str, number: int, env: str, author: str | None, based_on: BasedOn
+) -> None:
     """End the canary of release NUMBER. Its instances return to the active release."""
-    releases = releases_of(session, app, env)
-    if any(canary.release == number for canary in releases.trials()):
-        releases.end_trial(number)
+    releases = CheckedReleases(session, app, env, Checks())
+    change = releases.end_trial(number, author=author, based_on=based_on)
+    if change.canary:
         sentence = f"Ended the canary of release {number}."
     else:
         check_env(session, app, env)
         sentence = f"Nothing changed: {app!r} has no canary of release {number} in {env!r}."
-    report_state(session.out, number, "not on trial any more", sentence)
+    report_change(session.out, number, "not on trial any more", sentence, change)
+
+
+@click.command("resume-trial", cls=Verb, short_help="Resume an aborted canary release.")
+@app_argument
+@number_argument
+@env_option
+@author_option
+@based_on_option
+@with_checks
+@with_session
+def resume_trial(
+    session: Session,
+    app: str,
+    number: int,
+    env: str,
+    author: str | None,
+    based_on: BasedOn,
+    checks: Checks,
+) -> None:
+    """Undo end-trial for release NUMBER, if nothing has changed since.
+
+    The canary gets back the labels and the percentage that it had.
+    """
+    releases = CheckedReleases(session, app, env, checks)
+    release = releases.get_valid(number)
+    change = releases.resume_trial(number, author=author, based_on=based_on)
+    _report_canary(session, releases, checks, change, release)
+
+
+def _check_reach(
+    releases: CheckedReleases,
+    number: int | None,
+    labels: Mapping[str, str] | None,
+    percent: float | None,
+) -> None:
+    """Fail if a canary with these limits would miss all running instances."""
+    reach = releases.reach(number, labels=labels, percent=percent)
+    if reach.selects_none:
+        hint = "check --label, raise --percent, or pass --force"
+        raise Failure(f"nothing was changed: the canary {reach}; {hint}")
 
 
 def _report_canary(
-    session: Session, number: int, labels: Mapping[str, str], percent: float
-) -> None:
-    sentence = f"Release {number} is a canary on {canary_scope(labels, percent)}."
-    report_state(session.out, number, "on trial", sentence)
-
-
-def _report_planned_canary(
     session: Session,
-    checks: Checks,
     releases: CheckedReleases,
+    checks: Checks,
+    change: CanaryChange,
     release: Release,
-    labels: Mapping[str, str],
-    percent: float,
 ) -> None:
-    state = f"a canary on {canary_scope(labels, percent)}"
-    report_dry_run(session.out, checks.masking, active_values(releases), release, state)
+    assert change.canary is not None
+    out, state = session.out, f"a canary on {canary_scope(change.canary)}"
+    if checks.dry_run:
+        before = active_values(releases)
+        report_dry_run(out, checks.masking, before, release, state, reach=change.reach)
+    else:
+        sentence = f"Release {release.number} is {state}."
+        report_change(out, release.number, "on trial", sentence, change)
 
 
-COMMANDS: Final = (trial, widen, promote, end_trial)
+COMMANDS: Final = (trial, widen, promote, end_trial, resume_trial)

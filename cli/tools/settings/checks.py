@@ -1,18 +1,20 @@
 """Validation and ``--dry-run``, for the ``settings`` commands that give instances new values."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import wraps
 from typing import Any, Final
 
 import click
 
-from ....client.errors import SettingsError
+from ....client.errors import InvalidArgument, SettingsConflict, SettingsError
 from ....client.operations.txn import Txn
 from ....client.recipes.configuration.files import read_defaults
 from ....client.recipes.configuration.model import StoredModel
 from ....client.recipes.configuration.redaction import SettingsMask
-from ....client.recipes.configuration.release import Pointer
+from ....client.recipes.configuration.release import Pointer, Release
+from ....client.recipes.configuration.release_state import BasedOn, Head
 from ....client.sync.recipe_core import core_of
 from ....client.sync.recipes.releases import Releases
 from ...exits import BadArguments
@@ -38,10 +40,10 @@ _OPTIONS: Final = (
 class Checks:
     """The flags that check a change before it takes effect."""
 
-    masking: Masking
-    inherits: Sequence[str]
-    defaults: str | None
-    dry_run: bool
+    masking: Masking = field(default_factory=Masking)
+    inherits: Sequence[str] = ()
+    defaults: str | None = None
+    dry_run: bool = False
 
 
 class _MaskingModel(StoredModel):
@@ -67,14 +69,32 @@ class CheckedReleases(Releases):
         super().__init__(core_of(session.etcd), app, env, checks.inherits, defaults, model)
         self._dry_run = checks.dry_run
 
-    def validate(self, number: int) -> None:
-        """Raise SettingsError if the model, if there is one, rejects a stored release."""
-        if self._model.has_schema:
-            self._check_values(self.get(number).values, is_new=False)
+    def get_valid(self, number: int) -> Release:
+        """Read a release. Raise SettingsError if the model, if there is one, rejects it."""
+        release = self.get(number)
+        self._check_values(release.values, is_new=False)
+        return release
 
-    def _commit(self, revision: int, pointer: Pointer, txn: Txn) -> bool:
+    def on_one_state[T](self, based_on: BasedOn, change: Callable[[str], T]) -> T:
+        """Call a function that checks and then writes, with a token for its ``based_on``.
+
+        It starts over after a concurrent change, which can make a canary select other instances.
+        """
+        while True:
+            token = self._head(based_on).token
+            with suppress(SettingsConflict):
+                return change(token)
+
+    def _head(self, based_on: BasedOn = None) -> Head:
+        try:
+            return super()._head(based_on)
+        except InvalidArgument:  # The library's message names its own methods.
+            expected = "a release number, or a token from 'pinwheel settings state'"
+            raise BadArguments(f"--based-on must be {expected}; got {based_on!r:.60}") from None
+
+    def _commit(self, revision: int, pointer: Pointer, txn: Txn) -> int:
         # This is the only write, so a dry run passes through every check of a real one.
-        return self._dry_run or super()._commit(revision, pointer, txn)
+        return revision + 1 if self._dry_run else super()._commit(revision, pointer, txn)
 
 
 def with_checks(command: Callable[..., None]) -> Callable[..., None]:

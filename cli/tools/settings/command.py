@@ -7,6 +7,7 @@ import click
 from ...exits import BadArguments
 from ...flags import Verbs
 from . import canaries, inspection, publishing
+from .history import history
 
 
 class _Settings(Verbs):
@@ -20,7 +21,7 @@ class _Settings(Verbs):
 
 @click.group(
     cls=_Settings,
-    commands=[*inspection.COMMANDS, *publishing.COMMANDS, *canaries.COMMANDS],
+    commands=[*inspection.COMMANDS, history, *publishing.COMMANDS, *canaries.COMMANDS],
     short_help="Publish and inspect dynamic configuration.",
 )
 def settings() -> None:

@@ -1,8 +1,8 @@
 """The ``settings`` commands that only read from etcd."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
@@ -14,18 +14,13 @@ from ....client.keys import prefix_end, text_of
 from ....client.recipes.configuration.file_options import FileOptions
 from ....client.recipes.configuration.release import (
     ROOT,
-    Canary,
     Layer,
-    Pointer,
-    Release,
-    SettingsUser,
     layers,
 )
+from ....client.recipes.configuration.reports import SettingsUser
 from ....client.sync.client import Client
-from ....client.sync.recipes.release_reader import newest_releases
 from ...exits import BadArguments
 from ...flags import Verb
-from ...output import stderr
 from ...output.quoting import one_line
 from ...session import Session, with_session
 from ..screen import table, wants_json
@@ -40,7 +35,7 @@ from .arguments import (
 from .files import format_option, read_file, save_file, with_file_options
 from .lines import value_lines
 from .masking import Masking, with_masking
-from .reports import ACTIVE_STATE, report_differences
+from .reports import canary_scope, release_json, report_differences
 
 CURRENT: Final = "current"
 
@@ -108,89 +103,33 @@ def show(
         if not wants_json(session.out):
             session.out.text(f"Saved release {release.number} to {save}.")
     elif wants_json(session.out):
-        session.out.json(asdict(release))
+        session.out.json(release_json(release))
     else:
         for line in value_lines(masking.values(release.values)):
             session.out.line(one_line(line))
 
 
-@click.command(cls=Verb, short_help="List the releases, newest first.")
+@click.command(cls=Verb, short_help="Print the active release, the canaries and a token.")
 @app_argument
 @env_option
-@click.option("--limit", default=20, show_default=True, help="The maximum number of releases.")
 @require_env_option
-@with_masking
 @with_session
-def history(
-    session: Session, app: str, env: str, limit: int, require_env: bool, masking: Masking
-) -> None:
-    """List the releases of APP, including canaries, newest first."""
-    if limit < 0:
-        raise BadArguments(f"--limit must not be negative; got {limit}")
-    check_env(session, app, env, required=require_env)
-    is_json = wants_json(session.out)
-    layer = layers(app, env, ())[-1]
-    found, unreadable = _read_history(session.etcd, layer, limit)
-    stored = session.etcd.get(layer.pointer)
-    pointer = Pointer.from_json(stored.value if stored else None)
-    states = _canary_states(found, pointer.trials, "trial" if is_json else "canary")
-    states[pointer.release] = ACTIVE_STATE if is_json else "active"
-    if is_json:
-        objects = [{**asdict(each), "state": states.get(each.number, "")} for each in found]
-        session.out.json(
-            [each | {"values": None} if each["number"] in unreadable else each for each in objects]
-        )
-        return
-    masked = masking.messages(each.values for each in found)
-    rows = [
-        (
-            each.number,
-            states.get(each.number, ""),
-            each.time[:16].replace("T", " "),
-            each.author,
-            masked(each.comment),
-        )
-        for each in found
-    ]
-    header = ("release", "state", "time (UTC)", "author", "comment")
-    table(session.out, header, rows, empty=f"{app!r} has no releases in {env!r}.")
+def state(session: Session, app: str, env: str, require_env: bool) -> None:
+    """Print the active release and the canaries of APP, and a token for --based-on.
 
-
-def _read_history(etcd: Client, layer: Layer, limit: int) -> tuple[list[Release], set[int]]:
-    """Return the latest releases, and the numbers of those whose values cannot be read.
-
-    Unlike ``Releases.history``, only warn about an unreadable release, because that is when a user
-    needs the history to choose a rollback.
+    A command that gets the token fails if anything has changed since, including a canary.
     """
-    found, unreadable = [], set[int]()
-    for kv in newest_releases(etcd, layer, limit):
-        if not (number := layer.release_number(kv.key)):
-            continue
-        try:
-            release = Release.from_json(number, kv.value)
-        except SettingsError as error:
-            stderr.warning(str(error))
-            unreadable.add(number)
-            release = Release(number, {}, author="", time="", comment="")
-            with suppress(SettingsError):
-                release = replace(Release.from_json(number, kv.value, any_depth=True), values={})
-        found.append(release)
-    return found, unreadable
-
-
-def _canary_states(
-    releases: Iterable[Release], running: Iterable[Canary], noun: str
-) -> dict[int, str]:
-    """Describe each running or ended canary, by its release number."""
-    states = {
-        canary.release: f"{noun}, ended by {release.number}"
-        for release in releases
-        for canary in release.ended_trials
-    }
-    for canary in running:
-        labels = (f"{name}={value}" for name, value in canary.labels.items())
-        states[canary.release] = " ".join([noun, *labels, f"{canary.percent:g}%"])
-    return states
+    check_env(session, app, env, required=require_env)
+    found = releases_of(session, app, env).state()
+    number = found.release.number if found.release else None
+    if wants_json(session.out):
+        trials = [asdict(each) for each in found.trials]
+        session.out.json({"release": number, "trials": trials, "token": found.token})
+        return
+    session.out.line(f"Release {number} is active." if number else "No release is active.")
+    for each in found.trials:
+        session.out.line(one_line(f"Release {each.release} is a canary on {canary_scope(each)}."))
+    session.out.line(f"Token: {found.token}")
 
 
 @click.command(cls=Verb, short_help="Compare releases, environments or files.")
@@ -269,22 +208,24 @@ def users(session: Session, app: str, env: str, require_env: bool, masking: Mask
 def _quotable_values(
     etcd: Client, app: str, env: str, found: Sequence[SettingsUser]
 ) -> Iterator[Mapping[str, Any]]:
-    """Yield the settings that instances' errors may quote: active, canary and in use."""
-    in_use = {pair for user in found if user.trouble for pair in user.releases.items()}
-    if not any(user.trouble for user in found):
-        return
-    for name in {*map(str, layers(app, env, ())), *(name for name, _ in in_use)}:
+    """Yield the settings that instances' errors may quote: active, canary, in use and rejected."""
+    numbers: dict[str, set[int]] = {}
+    for user in (each for each in found if each.trouble):
+        for name in user.layers or map(str, layers(app, env, ())):
+            numbers.setdefault(name, set())
+        for name, number in (*user.releases.items(), *(user.rejected or {}).items()):
+            numbers.setdefault(name, set()).add(number)
+
+    # A release that cannot be read must not hide the errors, which are also masked by their form.
+    unreadable = suppress(SettingsError, PermissionDenied, InvalidArgument)
+    for name, reported in numbers.items():
         layer_app, _, layer_env = name.partition("/")
-        # An unreadable release must not hide the errors, which are masked by their form anyway.
-        with suppress(SettingsError, PermissionDenied, InvalidArgument):
+        with unreadable:
             releases = etcd.releases(layer_app, dict, env=layer_env)
-            if active := releases.current():
-                yield active.values
-            numbers = {canary.release for canary in releases.trials()}
-            for number in numbers | {
-                number for layer, number in in_use if layer == name and number
-            }:
-                yield releases.get(number).values
+            for number in reported | {canary.release for canary in releases.trials()}:
+                with unreadable:
+                    yield releases.get(number).values
+            yield releases.state().values
 
 
-COMMANDS: Final = (list_, show, history, diff, users)
+COMMANDS: Final = (list_, show, state, diff, users)

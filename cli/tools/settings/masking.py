@@ -27,8 +27,8 @@ _OPTIONS: Final = (
 class Masking:
     """The masking of output for people. JSON and saved files are always exact."""
 
-    model: type[Any] | None
-    shows_secrets: bool
+    model: type[Any] | None = None
+    shows_secrets: bool = False
 
     def values(self, values: Mapping[str, Any]) -> Mapping[str, Any]:
         """Return settings as they may be printed."""

@@ -7,6 +7,7 @@ import click
 
 from ....client.recipes.configuration.file_options import FileOptions
 from ....client.recipes.configuration.release import Layer
+from ....client.recipes.configuration.release_state import BasedOn
 from ....client.sync.recipes.release_reader import ReleaseReader
 from ...flags import Verb
 from ...output import stderr
@@ -15,6 +16,7 @@ from .arguments import (
     active_values,
     app_argument,
     author_option,
+    based_on_option,
     check_env,
     comment_option,
     env_option,
@@ -25,13 +27,6 @@ from .checks import CheckedReleases, Checks, with_checks
 from .files import read_for_publishing, with_file_options
 from .reports import report_published
 
-_based_on_option: Final = click.option(
-    "--based-on",
-    type=int,
-    metavar="NUMBER",
-    help="Fail if another release has replaced this one.",
-)
-
 
 @click.command(cls=Verb, short_help="Publish a file as a new release.")
 @app_argument
@@ -40,7 +35,7 @@ _based_on_option: Final = click.option(
 @require_env_option
 @comment_option
 @author_option
-@_based_on_option
+@based_on_option
 @with_file_options
 @with_checks
 @with_session
@@ -52,7 +47,7 @@ def publish(
     require_env: bool,
     comment: str | None,
     author: str | None,
-    based_on: int | None,
+    based_on: BasedOn,
     options: FileOptions,
     checks: Checks,
 ) -> None:
@@ -92,7 +87,7 @@ def publish(
 )
 @comment_option
 @author_option
-@_based_on_option
+@based_on_option
 @require_env_option
 @with_checks
 @with_session
@@ -107,7 +102,7 @@ def copy(
     exclude: Sequence[str],
     comment: str | None,
     author: str | None,
-    based_on: int | None,
+    based_on: BasedOn,
     checks: Checks,
 ) -> None:
     """Publish the settings of APP from one environment as a new release in another.
@@ -146,6 +141,7 @@ def copy(
 @env_option
 @comment_option
 @author_option
+@based_on_option
 @with_checks
 @with_session
 def rollback(
@@ -155,12 +151,13 @@ def rollback(
     env: str,
     comment: str | None,
     author: str | None,
+    based_on: BasedOn,
     checks: Checks,
 ) -> None:
     """Publish the settings of release NUMBER again, as a new release."""
     releases = CheckedReleases(session, app, env, checks)
     before = active_values(releases)
-    release = releases.rollback(number, author=author, comment=comment)
+    release = releases.rollback(number, author=author, comment=comment, based_on=based_on)
     report_published(session.out, before, release, checks)
 
 

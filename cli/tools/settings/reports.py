@@ -4,8 +4,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import asdict
 from typing import Any, Final
 
+from ....client.recipes.configuration.reach import Reach
 from ....client.recipes.configuration.release import Canary, Release
+from ....client.recipes.configuration.release_state import CanaryChange
 from ....client.recipes.configuration.values import differences
+from ...output import stderr
 from ...output.output import Output
 from ...output.quoting import one_line
 from ..screen import wants_json
@@ -25,10 +28,9 @@ def report_published(
         report_dry_run(out, checks.masking, before, release, "active", release.ended_trials)
         return
     if wants_json(out):
-        out.json(asdict(release))
+        out.json(release_json(release))
         return
-    out.line(f"Release {release.number} is active.")
-    report_ended(out, release.ended_trials)
+    _print(out, f"Release {release.number} is active.", *_ended_lines(release.ended_trials))
     report_differences(out, checks.masking, before, release.values)
 
 
@@ -39,27 +41,26 @@ def report_dry_run(
     release: Release,
     state: str,
     ended: Iterable[Canary] = (),
+    reach: Reach | None = None,
 ) -> None:
     """Print what a command would change. JSON output has only the differences, as for ``diff``."""
-    if not wants_json(out):
-        out.line(one_line(f"Dry run. Release {release.number} would be {state}."))
-        report_ended(out, ended, "Would end")
+    details = [*_reach_lines(reach), *_ended_lines(ended, "Would end")]
+    if wants_json(out):
+        for line in details:
+            stderr.notice(line)
+    else:
+        _print(out, f"Dry run. Release {release.number} would be {state}.", *details)
     report_differences(out, masking, before, release.values)
 
 
-def report_state(out: Output, number: int, state: str, sentence: str) -> None:
-    """Print a release's new state as JSON, or as a sentence."""
+def report_change(
+    out: Output, number: int, state: str, sentence: str, change: CanaryChange
+) -> None:
+    """Print what became of a canary: as JSON with its ``state``, or as a sentence."""
     if wants_json(out):
-        out.json({"number": number, "state": state})
+        out.json({"number": number, "state": state, **asdict(change)})
     else:
-        out.line(one_line(sentence))
-
-
-def report_ended(out: Output, canaries: Iterable[Canary], verb: str = "Ended") -> None:
-    """Print the canaries that ended because another release became active."""
-    for canary in () if wants_json(out) else canaries:
-        scope = canary_scope(canary.labels, canary.percent)
-        out.line(one_line(f"{verb} the canary of release {canary.release} on {scope}."))
+        _print(out, sentence, *_reach_lines(change.reach), *_ended_lines(change.ended_trials))
 
 
 def report_differences(
@@ -70,12 +71,37 @@ def report_differences(
         out.json([asdict(each) for each in differences(before, after)])
         return
     lines = list(difference_lines(masking.values(before), masking.values(after)))
-    for line in lines or ["No differences."]:
-        out.line(one_line(line))
+    _print(out, *lines or ["No differences."])
 
 
-def canary_scope(labels: Mapping[str, str], percent: float) -> str:
+def canary_scope(canary: Canary) -> str:
     """Describe a canary's instances, as in "10% of the instances with zone=a"."""
+    labels, percent = canary.labels, canary.percent
     share = "" if percent == 100 else f"{percent:g}% of "
     pairs = " ".join(f"{name}={value}" for name, value in labels.items())
     return f"{share}the instances with {pairs}" if labels else f"{share}all instances"
+
+
+def release_json(release: Release) -> dict[str, Any]:
+    """Return a release's fields, without those that the command did not read."""
+    fields = asdict(release)
+    del fields["reach"], fields["events"]
+    if not release.token:
+        del fields["token"]
+    return fields
+
+
+def _reach_lines(reach: Reach | None) -> list[str]:
+    return [f"It {reach}."] if reach else []
+
+
+def _ended_lines(canaries: Iterable[Canary], verb: str = "Ended") -> list[str]:
+    """Name the canaries that end because another release becomes active."""
+    return [
+        f"{verb} the canary of release {each.release} on {canary_scope(each)}." for each in canaries
+    ]
+
+
+def _print(out: Output, *lines: str) -> None:
+    for line in lines:
+        out.line(one_line(line))

@@ -7,6 +7,7 @@ import pytest
 from etcd_pinwheel.cli.tools.settings.lines import difference_lines, value_lines
 
 FIRST = 'version = "1.10"\n[db]\npool_size = 10\npassword = "secret://vault/db"\n'
+NOBODY = "It selects 0 of 0 instances.\n"
 
 
 def test_text_stays_text():
@@ -73,11 +74,11 @@ def test_canaries(pinwheel, tmp_path):
     file.write_text("DB__POOL_SIZE=7\n")
     trial = ("settings", "trial", "billing", file, "--percent", 10)
     told = pinwheel(*trial, "--label", "zone=a").out
-    assert told == "Release 1 is a canary on 10% of the instances with zone=a.\n"
+    assert told == f"Release 1 is a canary on 10% of the instances with zone=a.\n{NOBODY}"
     assert "must have the form NAME=VALUE; got 'zone'" in pinwheel(*trial, "--label", "zone").err
     assert "| canary zone=a 10% |" in pinwheel("settings", "history", "billing").out
-    widened = pinwheel("settings", "widen", "billing", 1).out
-    assert widened == "Release 1 is a canary on all instances.\n"
+    widened = pinwheel("settings", "widen", "billing", 1, "--no-labels", "--percent", 100).out
+    assert widened == f"Release 1 is a canary on all instances.\n{NOBODY}"
     assert "| canary 100% |" in pinwheel("settings", "history", "billing").out
     assert pinwheel("settings", "promote", "billing", 1).code == 0
     assert pinwheel("settings", "show", "billing").out == 'db.pool_size = "7"\n'
@@ -299,7 +300,7 @@ def test_an_empty_object_is_published_however_it_is_written(pinwheel, tmp_path, 
         ("diff shop prod", 1),
         ("rollback shop 1 --env", 1),
         ("promote shop 1 --env", 1),
-        ("widen shop 1 --env", 1),
+        ("widen shop 1 --percent 5 --env", 1),
         ("copy shop --to prod --from", 1),
         ("end-trial shop 1 --env", 0),
         ("history shop --env", 0),

@@ -30,7 +30,7 @@ COMMANDS = {
     "copy shop --from {name} --to prod": "Would end the canary of release 2",
     "rollback shop {number} --env prod": "Would end the canary of release 3",
     "promote shop {number} --env prod": "Release 3 would be active.\nWould end the canary of",
-    "widen shop {number} --env prod": "Release 3 would be a canary on all instances.",
+    "widen shop {number} --env prod --percent 100": "3 would be a canary on all instances.",
 }
 
 

@@ -1,0 +1,116 @@
+"""``pinwheel settings history``: the releases, and what became of each canary."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import asdict, replace
+
+import click
+
+from ....client.errors import SettingsError
+from ....client.recipes.configuration.canary_history import outcomes
+from ....client.recipes.configuration.release import (
+    Layer,
+    Pointer,
+    Release,
+    layers,
+)
+from ....client.sync.client import Client
+from ....client.sync.recipes.release_reader import newest_releases, read_events
+from ...exits import BadArguments
+from ...flags import Verb
+from ...output import stderr
+from ...session import Session, with_session
+from ..screen import table, wants_json
+from .arguments import (
+    app_argument,
+    check_env,
+    env_option,
+    require_env_option,
+)
+from .masking import Masking, with_masking
+from .reports import ACTIVE_STATE, release_json
+
+
+@click.command(cls=Verb, short_help="List the releases, newest first.")
+@app_argument
+@env_option
+@click.option("--limit", default=20, show_default=True, help="The maximum number of releases.")
+@require_env_option
+@with_masking
+@with_session
+def history(
+    session: Session, app: str, env: str, limit: int, require_env: bool, masking: Masking
+) -> None:
+    """List the releases of APP, newest first, with each promotion and abort of a canary."""
+    if limit < 0:
+        raise BadArguments(f"--limit must not be negative; got {limit}")
+    check_env(session, app, env, required=require_env)
+    is_json = wants_json(session.out)
+    layer = layers(app, env, ())[-1]
+    found, unreadable = _read_history(session.etcd, layer, limit)
+    stored = session.etcd.get(layer.pointer)
+    pointer = Pointer.from_json(stored.value if stored else None)
+    states = _canary_states(found, pointer, "trial" if is_json else "canary")
+    states[pointer.release] = ACTIVE_STATE if is_json else "active"
+    if is_json:
+        objects = [
+            release_json(each)
+            | {"events": [asdict(event) for event in each.events]}
+            | {"state": states.get(each.number, "")}
+            | ({"values": None} if each.number in unreadable else {})
+            for each in found
+        ]
+        session.out.json(objects)
+        return
+
+    masked = masking.messages(each.values for each in found)
+    rows: list[tuple[object, ...]] = []
+    for each in found:
+        rows += [
+            (each.number, event.action, _minute(event.time), event.author, "")
+            for event in reversed(each.events)
+        ]
+        state = states.get(each.number, "")
+        rows.append((each.number, state, _minute(each.time), each.author, masked(each.comment)))
+    header = ("release", "state", "time (UTC)", "author", "comment")
+    table(session.out, header, rows, empty=f"{app!r} has no releases in {env!r}.")
+
+
+def _minute(time: str) -> str:
+    return time[:16].replace("T", " ")
+
+
+def _read_history(etcd: Client, layer: Layer, limit: int) -> tuple[list[Release], set[int]]:
+    """Return the latest releases, and the numbers of those whose values cannot be read.
+
+    Unlike ``Releases.history``, only warn about an unreadable release, because that is when a user
+    needs the history to choose a rollback.
+    """
+    found, unreadable = [], set[int]()
+    stored = newest_releases(etcd, layer, limit)
+    events = read_events(etcd, layer, stored)
+    for kv in stored:
+        if not (number := layer.release_number(kv.key)):
+            continue
+        try:
+            release = Release.from_json(number, kv.value)
+        except SettingsError as error:
+            stderr.warning(str(error))
+            unreadable.add(number)
+            release = Release(number, {}, author="", time="", comment="")
+            with suppress(SettingsError):
+                release = replace(Release.from_json(number, kv.value, any_depth=True), values={})
+        found.append(replace(release, events=events[number]))
+    return found, unreadable
+
+
+def _canary_states(releases: Sequence[Release], pointer: Pointer, noun: str) -> dict[int, str]:
+    """Describe each running or ended canary, by its release number."""
+    states = {
+        number: f"{noun}, {outcome.kind}" + (f" by {outcome.by}" if outcome.by else "")
+        for number, outcome in outcomes(releases, pointer).items()
+    }
+    for canary in pointer.trials:
+        labels = (f"{name}={value}" for name, value in canary.labels.items())
+        states[canary.release] = " ".join([noun, *labels, f"{canary.percent:g}%"])
+    return states
