@@ -82,9 +82,8 @@ class _Generator(GenerateJsonSchema):
         try:
             return super().generate_inner(schema)
         except PydanticOmit:
-            return (
-                super().generate_inner({**schema, "metadata": {}}) if schema.get("metadata") else {}
-            )
+            unannotated: Any = {**schema, "metadata": {}}
+            return super().generate_inner(unannotated) if schema.get("metadata") else {}
 
     def function_after_schema(self, schema: Any) -> dict[str, Any]:
         """Mark every secret type. pydantic gives ``Secret[int]`` the schema of a plain ``int``."""
