@@ -4,7 +4,6 @@ import os
 import sys
 import time
 from contextlib import suppress
-from functools import partial
 from typing import Final
 lazy from pathlib import Path
 
@@ -14,8 +13,8 @@ _MOVE_RETRIES: Final = 40 if sys.platform == "win32" else 0
 _MOVE_DELAY_SECONDS: Final = 0.05
 
 
-def write_atomically(path: Path, data: bytes, *, mode: int = 0o600) -> None:
-    """Create or replace a file. Raises OSError, and leaves the old file unchanged.
+def write_atomically(path: Path, data: bytes) -> None:
+    """Create or replace a file with mode 0600. Raises OSError, and leaves the old file unchanged.
 
     Readers see either the old or the new data, even after a crash or with concurrent writers. A
     crash can leave a file named ``.*.<name>.tmp``, and can undo the replacement until
@@ -24,10 +23,9 @@ def write_atomically(path: Path, data: bytes, *, mode: int = 0o600) -> None:
     Args:
         path: The file. A symlink is replaced, not followed.
         data: The new contents.
-        mode: The permissions, before the umask is applied.
     """
     temporary = path.with_name(f".{os.urandom(4).hex()}.{path.name}.tmp")
-    file = open(temporary, "xb", opener=partial(os.open, mode=mode))  # noqa: SIM115
+    file = open(temporary, "xb", opener=create_private)  # noqa: SIM115
     try:
         with file:
             file.write(data)

@@ -11,7 +11,7 @@ from typing import Final
 
 from ...base.files import sync_directory, write_atomically
 from ...protos import raftpb, snappb
-from .directories import DIRECTORY_MODE, FILE_MODE
+from .directories import DIRECTORY_MODE
 from .record import extend_crc
 
 KEPT_SNAPSHOTS: Final = 5
@@ -37,7 +37,7 @@ class SnapshotFiles:
         framed = snappb.snapshot(crc=extend_crc(0, data), data=data).SerializeToString()
         try:
             self.directory.mkdir(parents=True, exist_ok=True, mode=DIRECTORY_MODE)
-            write_atomically(path, framed, mode=FILE_MODE)
+            write_atomically(path, framed)
             sync_directory(self.directory)
         except OSError as error:
             raise SnapshotFailed(f"cannot write the snapshot {path}: {error.strerror}") from error

@@ -17,14 +17,13 @@ def path(tmp_path):
     return tmp_path / "a.snap"
 
 
-@pytest.mark.parametrize(("options", "mode"), [({}, 0o600), ({"mode": 0o666}, 0o644)])
-def test_permissions(path, options, mode):
+def test_permissions(path):
     umask = os.umask(0o022)
     try:
-        write_atomically(path, b"new\n", **options)
+        write_atomically(path, b"new\n")
     finally:
         os.umask(umask)
-    assert (path.read_bytes(), stat.S_IMODE(path.stat().st_mode)) == (b"new\n", mode)
+    assert (path.read_bytes(), stat.S_IMODE(path.stat().st_mode)) == (b"new\n", 0o600)
 
 
 def test_the_environment_syncs_the_data_before_the_rename(path, monkeypatch):
