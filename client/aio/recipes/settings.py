@@ -274,7 +274,7 @@ class AsyncLiveSettings[M]:
         except EtcdError as error:
             if not is_outage(error):
                 raise
-            cache_problem = await self._use_cache_file()
+            cache_problem = await self._use_cache_file(is_online=False)
             if cache_problem and (defaults_problem := await self._use_defaults()):
                 advice = "" if self._options.cache_file else "; pass cache_file= to start offline"
                 note = f"{cache_problem}, and {defaults_problem}{advice}"
@@ -294,7 +294,7 @@ class AsyncLiveSettings[M]:
             await self._write_cache_file(fallback.releases)
             events.settings_fallback(self._own.app, self._own.env, f"{error}; {fallback}")
             self._poll_in_seconds = min(self._poll_in_seconds, INVALID_RETRY_SECONDS)
-        elif cache_problem := await self._use_cache_file():
+        elif cache_problem := await self._use_cache_file(is_online=True):
             fallback = None if may_use_history else await self._find_fallback(error, secrets)
             advice = f"; {fallback}" if fallback else ""
             text = f"settings of {self._own}: {error}; {cache_problem}{advice}"
@@ -402,7 +402,7 @@ class AsyncLiveSettings[M]:
         options = self._options
         return Pointer.from_json(pointer).chosen_by(options.instance, options.labels)
 
-    async def _use_cache_file(self) -> str:
+    async def _use_cache_file(self, *, is_online: bool) -> str:
         """Load the cache file. Return the reason if that fails, otherwise an empty string."""
         cache_file = self._options.cache_file
         if cache_file is None:
@@ -414,6 +414,9 @@ class AsyncLiveSettings[M]:
             releases, warning = cached
             if not self._options.startup.accepts(releases):
                 return f"cache file {cache_file.path} lacks a required release"
+            numbers = {layer: number for layer, (number, _) in releases.items()}
+            if is_online and (aborted := await self._reader.aborted(numbers)):
+                raise SettingsError(aborted)
             await self._use(releases, "copy")
         except SettingsError as error:
             return f"cache file {cache_file.path} cannot be used: {error}"

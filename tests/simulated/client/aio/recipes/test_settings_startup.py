@@ -89,3 +89,14 @@ async def test_without_an_environment_a_missing_release_is_logged_once(
         assert (settings.source, settings.last_error) == ("defaults", "")
     (reason,) = reasons(logged, "settings_doubtful")
     assert reason.startswith("nothing is published for shop/default:")
+
+
+async def test_a_cache_file_does_not_bring_back_an_aborted_canary(etcd, tmp_path):
+    releases, options = etcd.releases("shop"), {"cache_file": tmp_path / "cache.json"}
+    await releases.publish({"db": ["invalid"]})
+    canary = await releases.start_trial({"db": "canary"})
+    async with etcd.settings("shop", Settings, **options):
+        pass
+    await releases.end_trial(canary.number)
+    with pytest.raises(SettingsError, match="release 2 of shop/default is an aborted canary"):
+        await etcd.settings("shop", Settings, **options).open()
