@@ -7,10 +7,10 @@ from typing import Any, Final
 from ....client.errors import InvalidArgument
 from ....client.formats.suffixes import FORMATS, Format
 from ....client.recipes.configuration.files import Unrepresentable, encode_settings
+from ....client.recipes.configuration.redaction import looks_secret
 from ....client.recipes.configuration.release import Layer
 from ....client.recipes.configuration.values import merged
 from ...fields import Fields
-from ...masking import looks_secret
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
 from ...view_context import ViewContext

@@ -17,9 +17,9 @@ from etcd_pinwheel.client.recipes.configuration.files import read_settings, writ
 from etcd_pinwheel.client.recipes.configuration.release import (
     Pointer,
     Release,
-    SettingsUser,
     stored_form,
 )
+from etcd_pinwheel.client.recipes.configuration.reports import SettingsUser
 from tests.support.client.settings_files import FRAGMENTS, SCALARS, TEXTS, WORDS, settings_with
 
 
