@@ -1,23 +1,22 @@
 """Reading and writing of settings as ``.env`` files.
 
-Reading follows python-dotenv. Written files have the same meaning there and in a POSIX shell.
+Lines and quotes are read as python-dotenv reads them, and variables as a POSIX shell does. Written
+files have the same meaning in both.
 """
 
 import io
 import json
-import os
 import re
-from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
 from functools import reduce
 from typing import Any, Final
 
 from dotenv.parser import parse_stream
-from dotenv.variables import Variable, parse_variables
 
 from ....base.text.limits import Expansion
 from ....base.text.nesting import MAX_DEPTH, TooDeep
-from .values import below
+from .env_variables import Variables, has_variable
+from .paths import below
 
 NESTED: Final = "__"
 """The separator for nested names: ``DB__POOL_SIZE`` is ``db.pool_size``."""
@@ -34,13 +33,20 @@ _EXPANDS_IN_DOUBLE_QUOTES: Final = re.compile(r"`|\$[^ ]")
 
 def read_env(text: str, *, use_environment: bool = True) -> dict[str, Any]:
     """Parse a ``.env`` file. All values are strings. Raises ValueError."""
-    found: dict[str, str] = {}
-    known = ChainMap(found, os.environ) if use_environment else found
-    searched = "earlier in the file" + (" or in the environment" if use_environment else "")
-    expansion = Expansion("variables")
-    for name, value in _lines(text):
-        found[name] = "".join(_expand_variables(name, value, known, searched, expansion))
-    return _nested(found.items())
+    variables = Variables(use_environment=use_environment)
+    for each in parse_stream(io.StringIO(text)):
+        if each.key is None and not each.error:  # a comment
+            continue
+        written = each.original.string.lstrip()
+        line = each.original.line + each.original.string.removesuffix(written).count("\n")
+        # python-dotenv would skip a malformed line, and read A+=1 as the variable A+
+        if each.key is None or each.value is None or each.key.endswith("+"):
+            raise ValueError(f"line {line} must have the form NAME='value'")
+        try:
+            variables.assign(each.key, each.value, written.partition("=")[2].lstrip())
+        except ValueError as error:
+            raise ValueError(f"line {line}: {error}") from None
+    return _nested(variables.assigned.items())
 
 
 def write_env(values: Mapping[str, Any]) -> str:
@@ -76,7 +82,7 @@ def _quote(value: Any) -> str:
     text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
     if "\r" in text or "\0" in text:
         raise ValueError("contains a carriage return or NUL, which a .env file cannot hold")
-    if any(isinstance(part, Variable) for part in parse_variables(text)):
+    if has_variable(text):
         raise ValueError("contains ${...}, which python-dotenv expands even in single quotes")
     if text.endswith("\\"):
         raise ValueError("ends in a backslash, which some versions of python-dotenv misread")
@@ -88,32 +94,6 @@ def _quote(value: Any) -> str:
             "python-dotenv"
         )
     return '"{}"'.format(text.replace("\\", "\\\\").replace('"', '\\"'))
-
-
-def _lines(text: str) -> Iterator[tuple[str, str]]:
-    for each in parse_stream(io.StringIO(text)):
-        if each.error:  # python-dotenv would skip the line.
-            blank = len(each.original.string) - len(each.original.string.lstrip("\n"))
-            raise ValueError(f"line {each.original.line + blank} must have the form NAME='value'")
-        if each.key is not None:
-            if each.value is None:
-                raise ValueError(f"{each.key!r} has no '='")
-            yield each.key, each.value
-
-
-def _expand_variables(
-    name: str, value: str, known: Mapping[str, str], searched: str, expansion: Expansion
-) -> Iterator[str]:
-    """Yield the pieces of a value. Unlike python-dotenv, reject undefined variables."""
-    for part in parse_variables(value):
-        if isinstance(part, Variable) and part.default is None and part.name not in known:
-            raise ValueError(
-                f"{name} refers to ${{{part.name}}}, which is not set {searched}; "
-                "use a .yaml file for literal values"
-            )
-        piece = part.resolve(known)
-        expansion.add(len(piece))
-        yield piece
 
 
 def _nested(found: Iterable[tuple[str, str]]) -> dict[str, Any]:

@@ -1,5 +1,6 @@
 """Settings files in other processes: real shells, and a process with little memory."""
 
+import itertools
 import os
 import shutil
 import subprocess
@@ -10,7 +11,7 @@ from dotenv import dotenv_values
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from etcd_pinwheel import InvalidArgument, save_settings
+from etcd_pinwheel import InvalidArgument, load_settings, save_settings
 from tests.support.client.settings_files import OVERSIZED, TEXTS
 
 SHELLS = [path for name in ("sh", "bash") if (path := shutil.which(name))]
@@ -38,7 +39,58 @@ def test_a_shell_and_python_dotenv_read_what_was_saved(shell, tmp_path_factory, 
     )
     assert sourced.stdout.decode().split("\0")[1:-1] == list(values.values())
     assert list(dotenv_values(file).values()) == list(values.values())
+    assert load_settings(file) == values
     assert (sourced.stderr, os.listdir(file.parent)) == (b"", [".env"])
+
+
+VARIABLES = "FULL='a b'\nEMPTY=\n"
+NAMES = ("FULL", "EMPTY", "UNSET_IN_TEST", "FROM_OUTSIDE")
+OPERATORS = (":-", "-", ":+", "+", ":?", "?")
+
+
+def sourced_values(shell, values):
+    """Return what a shell assigns for each value, or None if it fails."""
+    script = "set -u\n" + VARIABLES
+    script += "".join(f"(V={each}; printf =%s \"$V\"); printf '\\0'\n" for each in values)
+    output = subprocess.run([shell], input=script, capture_output=True, text=True, check=True)
+    return [each[1:] if each else None for each in output.stdout.split("\0")[:-1]]
+
+
+def loaded_value(file, value):
+    file.write_text(f"{VARIABLES}V={value}\n")
+    try:
+        return load_settings(file)["v"]
+    except InvalidArgument as error:
+        problem = str(error)
+    assert "line 3: " in problem
+    return None
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+def test_variables_give_the_result_of_a_shell(shell, tmp_path, monkeypatch):
+    monkeypatch.setenv("FROM_OUTSIDE", "c")
+    words = ("", "x:-y", "{x}", "$", "${FULL}", "${UNSET_IN_TEST}", "<${EMPTY:-${FULL:+z}}>")
+    forms = [f"${{{''.join(each)}}}" for each in itertools.product(NAMES, OPERATORS, words)]
+    forms += [f"${{{name}}}" for name in NAMES]
+    values = [*forms, *(f'"1 {each}/2"' for each in forms)]
+    loaded = [loaded_value(tmp_path / ".env", each) for each in values]
+    assert list(zip(values, loaded, strict=True)) == list(
+        zip(values, sourced_values(shell, values), strict=True)
+    )
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+def test_other_forms_give_the_result_of_a_shell_or_name_the_line(shell, tmp_path):
+    forms = (
+        *("$FULL", "$FULL/x", "$UNSET_IN_TEST", "${EMPTY:-$FULL}", "${EMPTY:=x}", "${FULL%b}"),
+        *("${#FULL}", "${FULL:1}", "${FULL/a/b}", "${!FULL}", "${}", "${1}", "$${FULL}"),
+        *(r"\${FULL}", r"\\${FULL}", r"${EMPTY:-\}}", "${EMPTY:-~}", "${FULL:?x}", "$(echo x)"),
+    )
+    values = [f"{quote}{form}{quote}" for form in forms for quote in ("", "'", '"')]
+    values += ["${EMPTY:-'x'}", '${EMPTY:-"x"}', "`echo x`"]
+    for value in values:
+        if (loaded := loaded_value(tmp_path / ".env", value)) is not None:
+            assert [loaded] == sourced_values(shell, [value]), value
 
 
 UNDER_A_MEMORY_CAP = """

@@ -74,7 +74,7 @@ def test_env_variable_expansion_matches_python_dotenv(
     file = tmp_path / ".env"
     file.write_text(
         "DB_USER=ann\nURL=postgres://${DB_USER}@${HOST_OF_DB}:${PORT_OF_DB:-5432}/shop\n"
-        "QUOTED='${DB_USER}'\nPRICE=$5\nDB_USER=${DB_USER}a\n"
+        'QUOTED="${DB_USER}"\nPRICE=$5\nDB_USER=${DB_USER}a\n'
     )
     found = load_settings(file)
     assert found["url"] == "postgres://ann@db1:5432/shop"
@@ -83,12 +83,11 @@ def test_env_variable_expansion_matches_python_dotenv(
 
 def test_undefined_env_variable_is_rejected(tmp_path: Path) -> None:
     file = tmp_path / ".env"
-    file.write_text("A='x${NOT_SET_ANYWHERE}'")
+    file.write_text("A=x${NOT_SET_ANYWHERE}")
     with pytest.raises(InvalidArgument) as caught:
         load_settings(file)
-    problem = "A refers to ${NOT_SET_ANYWHERE}, which is not set earlier in the file"
-    problem += " or in the environment"
-    advice = "use a .yaml file for literal values"
+    problem = "line 1: ${NOT_SET_ANYWHERE} is not set earlier in the file or in the environment"
+    advice = "set it, give it a default, or use a .yaml file for literal values"
     assert str(caught.value) == f"{file}: {problem}; {advice}"
     (tmp_path / "s.yaml").write_text("a: x${NOT_SET_ANYWHERE}")
     assert load_settings(tmp_path / "s.yaml") == {"a": "x${NOT_SET_ANYWHERE}"}
@@ -139,7 +138,7 @@ def test_an_invalid_option_is_rejected(option, tmp_path):
         ("s.env", "A=1\nA__B=2", "'A__B' is nested under 'A', which already has a value"),
         ("s.env", "A__B=2\nA=1", "'A__B' is nested under 'A', which already has a value"),
         ("s.env", "A=1\na=2", "'a' and 'A' are the same setting"),
-        ("s.env", "A", "has no '='"),
+        ("s.env", "A", "line 1 must have the form"),
         ("s.env", "A=1\n\n\nB='1", "line 4 must have the form"),
         ("s.properties", "a=1\ndir=C:\\users", r"line 2 has a \\u without four hex digits"),
         ("s.properties", "a.b=1\na[b]=2", r"a\.b is set twice"),

@@ -1,0 +1,61 @@
+"""Variables in ``.env`` files. tests/integration compares them with real shells."""
+
+import pytest
+
+from etcd_pinwheel.client.recipes.configuration.file_options import FileOptions
+from etcd_pinwheel.client.recipes.configuration.files import decode_settings
+
+EARLIER = "HOST=db\nEMPTY=\nmy-app.user=ann\nlower='a\nb'\n\n"
+
+
+def load(value):
+    text = f"{EARLIER}V={value}\n".encode()
+    return decode_settings(text, "env", FileOptions(use_environment=False))[0]["v"]
+
+
+@pytest.mark.parametrize(
+    ("value", "result"),
+    [
+        ("${HOST:-${UNSET}}/shop", "db/shop"),
+        ("${UNSET:-${HOST}}/shop", "db/shop"),
+        ("${HOST:?is required}/shop", "db/shop"),
+        ("${EMPTY:-db}/${EMPTY-db}/${UNSET-db}", "db//db"),
+        ("${HOST:+--host=${HOST}}${EMPTY:+x}", "--host=db"),
+        (r'"C:\\${HOST}"', r"C:\db"),
+        ("'$HOST ${HOST:?} $(id)'", "$HOST ${HOST:?} $(id)"),
+        ("${my-app.user}${my-app.user:-x}", "annann"),
+        ('{"host": "${HOST}"} # ${UNSET}', '{"host": "db"}'),
+        *((text, text) for text in ("pa$word", "pa$$word", "$5", "^a$", "$2b$12$KIXk9/x")),
+    ],
+)
+def test_a_value_is_expanded(value, result):
+    assert load(value) == result
+
+
+@pytest.mark.parametrize(
+    ("value", "message"),
+    [
+        ("${UNSET:?ask ${HOST}}", "${UNSET} is not set earlier in the file: ask ${HOST}"),
+        ("${EMPTY:?}", "${EMPTY} is empty: set it"),
+        ("${EMPTY:-${UNSET}}", "${UNSET} is not set"),
+        ("'hunter2${HOST}'", "use double quotes to expand it"),
+        *((each, "write ${NAME} to expand it") for each in ("hunter2$UNSET", '"$lower"')),
+        *((each, "unsupported form") for each in ("${HOST%hunter2}", "${A:hunter2}", "${A:-b")),
+        ("${HOST:-${A:=hunter2}}", "unsupported form"),
+        ('${A:-"hunter2"}', "cannot contain quotes"),
+        (r'"hunter2\$"', "a shell drops the backslash"),
+        ("$${HOST}", "read $${ differently"),
+        ("$(echo hunter2)", "is never run"),
+    ],
+)
+def test_a_rejection_names_the_line_and_omits_the_value(value, message):
+    with pytest.raises(ValueError, match=r"^line 7: ") as caught:
+        load(value)
+    assert message in str(caught.value)
+    assert "hunter2" not in str(caught.value)
+
+
+@pytest.mark.parametrize("line", ["hunter2", "V+=x", "[db]"])
+def test_a_line_that_assigns_nothing_is_rejected(line):
+    with pytest.raises(ValueError, match=r"^line 8 must have the form NAME='value'$"):
+        load(f"x\n{line}")
