@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from ....base.extras import install
+from ....base.files import write_atomically
 from ....base.text.limits import MAX_FILE_BYTES
 from ....base.text.nesting import TooDeep, check_depth
 from ....base.text.text_files import UndecodableText, decode_text, encoding_of, paste_hint
@@ -27,6 +28,14 @@ from .file_options import DottedNames, FileOptions, OptionNeeded
 from .profiles import select_documents
 from .quarkus import unapplied_profiles
 from .release import check_size, stored_form
+from .resolved_secrets import RESOLVED
+from .spring_features import (
+    check_imports,
+    check_profile_files,
+    check_relaxed_names,
+    has_framework_settings,
+    paths_with_placeholders,
+)
 from .values import differences, same_names
 
 MAX_WARNINGS: Final = 5
@@ -89,7 +98,7 @@ def save_settings(
     *,
     format: Format | None = None,  # noqa: A002
 ) -> None:
-    """Save settings to a UTF-8 file, replacing its contents.
+    """Save settings to a UTF-8 file that only its owner can read, replacing any file atomically.
 
     A warning is logged for settings that :func:`load_settings` will read differently, such as
     numbers in a ``.env`` file. A ``.env`` file is safe to source in a shell, so it cannot hold:
@@ -108,8 +117,11 @@ def save_settings(
     Raises:
         OSError: The file cannot be written.
         InvalidArgument: The format cannot represent a setting, is unknown, or requires the
-            ``settings`` extra and that is not installed. The file is left unchanged.
+            ``settings`` extra and that is not installed. Or a setting holds a secret that
+            ``resolve=`` returned. The file is left unchanged.
     """
+    check_size(values, MAX_FILE_BYTES)  # This bounds the search for secrets.
+    RESOLVED.check_absent(values, action="saved")
     _log_warnings(path, write_settings(values, path, FileOptions(format=format)))
 
 
@@ -137,7 +149,7 @@ def write_settings(values: Mapping[str, Any], path: PathLike, options: FileOptio
             text, warnings = encode_settings(values, file_format)
         except Unrepresentable as error:
             raise ValueError(f"{error}; save as .yaml or .json instead") from None
-    file.write_bytes(text.encode())  # A shell would keep the CR of Windows line endings.
+    _write_private(file, text.encode())  # A shell would keep the CR of Windows line endings.
     return warnings
 
 
@@ -205,6 +217,17 @@ def _errors_naming(file: Path) -> Generator[None]:
         raise  # The problem is in an argument, not in the file.
     except ValueError as error:
         raise InvalidArgument(f"{file}: {error}") from None
+
+
+def _write_private(file: Path, data: bytes) -> None:
+    """Write a file with mode 0600, because settings may hold secrets. Raises OSError."""
+    if file.exists() and not file.is_file():  # A pipe or a device must not be replaced.
+        file.write_bytes(data)
+        return
+    try:
+        write_atomically(file.resolve(), data)
+    except OSError as error:  # It names the temporary file.
+        raise OSError(error.errno, error.strerror, str(file)) from None
 
 
 def _load(path: PathLike, options: FileOptions) -> dict[str, Any]:
