@@ -102,7 +102,7 @@ def language_of(name: str, text: str) -> Language:
             return "json"
         case "yaml":
             return "yaml"
-        case None if not name.lower().endswith((".txt", ".md", ".ini", ".xml")):
+        case None | "ini" if not name.lower().endswith((".txt", ".md", ".ini", ".xml")):
             return _language_of_content(text)
         case _:
             return "text"

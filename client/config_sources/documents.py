@@ -17,6 +17,7 @@ from ..formats.suffixes import format_of
 from ..paths import full_path, usable_path
 lazy from ..formats.json_file import read_json
 lazy from ..formats.yaml_file import read_yaml
+lazy from ..formats.yaml_scalars import Scalar, with_values
 
 _SYNTAXES: Final = {"yaml": "YAML", "json": "JSON", "jsonc": "JSON"}
 _OTHER_SUFFIX: Final = "; for YAML or JSON, the name must end in .yaml or .json"
@@ -117,10 +118,16 @@ def _parse_json(text: str) -> Any:
 
 
 def _parse_yaml(text: str) -> Any:
-    # The warnings are about scalars that YAML 1.1 reads differently, which the schema checks anyway
-    documents = [each for each in read_yaml(text)[0] if each is not None]
+    documents = read_yaml(text)
     if len(documents) > 1:
         raise ValueError(f"it has {len(documents)} documents; keep only one")
     document = documents[0] if documents else {}
     check_depth(document)  # aliases add depth that the parser does not see
-    return document
+    return with_values(document, _scalar_value)
+
+
+def _scalar_value(scalar: Scalar) -> Any:
+    """Return a value for the schema to check. The rest of the file may be the application's."""
+    # As a number, a cluster ID or a password would lose its zero, and a size might be octal
+    has_leading_zero = re.match(r"0[0-9]", scalar.text) is not None
+    return scalar.text if scalar.is_ambiguous and has_leading_zero else scalar.value

@@ -4,10 +4,16 @@ import re
 from collections.abc import Mapping
 from typing import Final, Literal, TypeAlias, get_args
 
-Format: TypeAlias = Literal["toml", "yaml", "json", "env", "properties", "jsonc"]
+Format: TypeAlias = Literal["toml", "yaml", "json", "env", "properties", "jsonc", "ini"]
 FORMATS: Final[tuple[Format, ...]] = get_args(Format)
+WRITABLE_FORMATS: Final[tuple[Format, ...]] = tuple(each for each in FORMATS if each != "ini")
+"""INI has no lists, no deeper levels and no way to quote a value."""
 
-_BY_SUFFIX: Final[Mapping[str, Format]] = {"yml": "yaml", **{name: name for name in FORMATS}}
+_BY_SUFFIX: Final[Mapping[str, Format]] = {
+    "yml": "yaml",
+    "cfg": "ini",
+    **{name: name for name in FORMATS},
+}
 _SUFFIX: Final = re.compile(
     rf"(?:^|\.)({'|'.join(_BY_SUFFIX)})(?:\.(?:bak|default|dist|example|local|sample|template))*$"
 )

@@ -1,6 +1,7 @@
 """Reading and saving of settings files, and the flags that control it."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from functools import wraps
 from pathlib import Path
 from typing import Any, Final
@@ -9,7 +10,7 @@ import click
 
 from ....base.text.escaping import escape_line, shell_word
 from ....client.errors import InvalidArgument
-from ....client.formats.suffixes import FORMATS, Format
+from ....client.formats.suffixes import FORMATS, WRITABLE_FORMATS, Format
 from ....client.recipes.configuration.file_options import (
     DottedNames,
     FileOptions,
@@ -26,15 +27,22 @@ from ....client.recipes.configuration.release import check_size, stored_form
 from ...exits import BadArguments, Failure
 from ...output import stderr
 
-format_option: Final = click.option(
-    "--format",
-    "file_format",
-    type=click.Choice(FORMATS),
-    metavar="FORMAT",
-    help=f"The file format: {', '.join(FORMATS)}.  [default: from the file name]",
-)
+
+def _format_option(
+    formats: Sequence[Format],
+) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    return click.option(
+        "--format",
+        "file_format",
+        type=click.Choice(formats),
+        metavar="FORMAT",
+        help=f"The file format: {', '.join(formats)}.  [default: from the file name]",
+    )
+
+
+format_option: Final = _format_option(WRITABLE_FORMATS)
 _READING_OPTIONS: Final = (
-    format_option,
+    _format_option(FORMATS),
     click.option(
         "--encoding", metavar="NAME", help="The encoding, such as gbk or cp1252.  [default: UTF-8]"
     ),
@@ -87,9 +95,11 @@ def read_file(file: str, options: FileOptions) -> dict[str, Any]:
         raise Failure(f"{file}: {error}") from None
 
 
-def read_for_publishing(file: str, options: FileOptions) -> dict[str, Any]:
+def read_for_publishing(
+    file: str, options: FileOptions, model: type[Any] | None = None
+) -> dict[str, Any]:
     """Like ``read_file``, but reject a file that is probably not what the user meant to publish."""
-    path, values = Path(file), read_file(file, options)
+    path, values = Path(file), read_file(file, replace(options, model=model))
     # A pipe cannot be read a second time.
     if not values and not (path.is_file() and has_empty_mapping(path.read_bytes(), options)):
         hint = "to remove all settings, publish a .json file that contains {}"

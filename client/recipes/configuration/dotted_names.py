@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from ....base.text.limits import Expansion
 from ....base.text.nesting import MAX_DEPTH, TooDeep
-from .values import below
+from .paths import below
 
 WORD: Final = re.compile(r'"[^"]+"(?![^.\[])|[^\s.\[\]/*:@]+')
 """A part of a name that needs no brackets. URLs, paths and patterns are not paths of settings.
@@ -88,15 +88,19 @@ def name_with_dots(values: Mapping[Any, Any], path: tuple[Any, ...] = ()) -> str
     return ""
 
 
-def nest(documents: Iterable[Mapping[Any, Any]], *, strict: bool = False) -> dict[Any, Any]:
+def nest(
+    documents: Iterable[Mapping[Any, Any]], *, strict: bool = False, is_partial: bool = False
+) -> dict[Any, Any]:
     """Nest the dotted names in each document, and merge the documents. Raises ValueError.
 
     Later documents override earlier ones, and replace lists whole.
 
     If a name has both a value and names under it, as with ``a=1`` and ``a.b=2``, the longer name
     keeps its dot. With ``strict``, that raises ValueAndSection instead.
+
+    With ``is_partial``, a list may lack items, because other documents may have them.
     """
-    builder, root = _Builder(strict=strict), _Node()
+    builder, root = _Builder(strict=strict, is_partial=is_partial), _Node()
     for document in documents:
         layer = _Node()
         builder.insert(layer, document, ())
@@ -132,7 +136,7 @@ def merge_unnested(documents: Sequence[Mapping[Any, Any]]) -> dict[Any, Any]:
 
 def check_spellings(values: Mapping[Any, Any]) -> None:
     """Raise SetTwice if a dotted name and the nested setting that it stands for disagree."""
-    _Builder(split_all=True).insert(_Node(), values, ())
+    _Builder(split_all=True, is_partial=True).insert(_Node(), values, ())
 
 
 class _Node:
@@ -151,6 +155,13 @@ class _Node:
         are_indexes = count > 0 and all(isinstance(name, Index) for name in self.children)
         return are_indexes and all(str(position) in self.children for position in range(count))
 
+    @property
+    def has_gaps(self) -> bool:
+        """Whether the children start like a list's items, unlike ``pages[404]``, but miss one."""
+        are_indexes = all(isinstance(name, Index) for name in self.children)
+        starts_like_list = "0" in self.children or "1" in self.children
+        return are_indexes and starts_like_list and not self.has_items
+
     def override(self, later: _Node) -> None:
         if later.has_items or isinstance(later.value, list):
             self.value, self.children = later.value, later.children
@@ -165,7 +176,10 @@ class _Node:
 class _Builder:
     """The conversion of documents to a tree, and of the tree to nested settings."""
 
-    def __init__(self, *, strict: bool = False, split_all: bool = False) -> None:
+    def __init__(
+        self, *, strict: bool = False, split_all: bool = False, is_partial: bool = False
+    ) -> None:
+        self._is_partial = is_partial
         self._strict = strict
         self._split_all = split_all
         self._expansion = Expansion("dotted names")
@@ -201,6 +215,12 @@ class _Builder:
     def _contents(self, node: _Node, path: tuple[Any, ...]) -> Any:
         if not node.children:
             return node.value
+        if node.has_gaps and not self._is_partial:
+            name, first = _joined(path), next(iter(node.children))
+            raise ValueError(
+                f"the items of {name} must be numbered from 0 without gaps; "
+                f"for a mapping, write {name}.{first} instead of {name}[{first}]"
+            )
         section = self.section(node, path)
         if node.has_items and len(section) == len(node.children):
             return [section[str(position)] for position in range(len(section))]

@@ -9,14 +9,16 @@ lazy from tomli_w import dumps
 from ....base.text.nesting import parse_toml
 from ...formats.json_file import read_json
 from ...formats.suffixes import Format
+from .file_options import FileOptions
 from .values import all_values
 lazy from ...formats.yaml_file import read_yaml, write_yaml
 lazy from .env_file import read_env, write_env
+lazy from .ini_file import read_ini
 lazy from .properties_file import read_properties, write_properties
 
 
 def parse(
-    text: str, file_format: Format, *, use_environment: bool = True
+    text: str, file_format: Format, options: FileOptions
 ) -> tuple[Sequence[Any], Sequence[str]]:
     """Return a file's documents and any warnings. Raises ValueError or ImportError."""
     match file_format:
@@ -25,12 +27,13 @@ def parse(
         case "toml":
             return [parse_toml(text)], ()
         case "yaml":
-            documents, warnings = read_yaml(text)
-            return [each for each in documents if each is not None], warnings
+            return read_yaml(text), ()
         case "env":
-            return [read_env(text, use_environment=use_environment)], ()
+            return [read_env(text, use_environment=options.use_environment)], ()
         case "properties":
-            return read_properties(text)
+            return read_properties(text, options)
+        case "ini":
+            return [read_ini(text)], ()
 
 
 def serialize(values: Mapping[str, Any], file_format: Format) -> str:
@@ -49,3 +52,5 @@ def serialize(values: Mapping[str, Any], file_format: Format) -> str:
             return write_env(values)
         case "properties":
             return write_properties(values)
+        case "ini":
+            raise ValueError("INI files can only be read")

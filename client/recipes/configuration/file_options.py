@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Any, Literal, TypeAlias
 
 from ...formats.suffixes import Format
 
@@ -44,6 +44,8 @@ class FileOptions:
     use_environment: bool = True
     """Whether ``${NAME}`` in a ``.env`` file may read this process's environment. Turn it off for
     uploaded files, which could otherwise extract the process's secrets."""
+    model: type[Any] | None = None
+    """The application's model, whose types decide what an unquoted YAML scalar means."""
 
     @property
     def dotted_name_choices(self) -> str:

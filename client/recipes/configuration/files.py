@@ -1,4 +1,4 @@
-"""Loading and saving of settings as TOML, YAML, JSON, ``.env`` and ``.properties`` files."""
+"""Loading and saving of settings files."""
 
 import re
 from collections.abc import Generator, Mapping, Sequence
@@ -37,9 +37,12 @@ from .spring_features import (
     paths_with_placeholders,
 )
 from .values import differences, same_names
+lazy from ...formats.yaml_scalars import Scalar
+lazy from .yaml_types import decide_scalars
 
 MAX_WARNINGS: Final = 5
-"""The maximum number of warnings reported per file, and of settings named in one warning."""
+"""The maximum number of warnings or problems per file, and of settings named in one warning."""
+_SPRING_FORMATS: Final = ("yaml", "properties")
 _HINT_COLUMNS: Final = 1000
 """The number of columns that are searched for template syntax. The search is quadratic."""
 
@@ -51,26 +54,29 @@ class Unrepresentable(ValueError):
 def load_settings(
     path: PathLike,
     *,
+    model: type[Any] | None = None,
     encoding: str | None = None,
     format: Format | None = None,  # noqa: A002
     profile: str | Sequence[str] | None = None,
     dotted_names: DottedNames | None = None,
 ) -> dict[str, Any]:
-    """Load settings from a TOML, YAML, JSON, ``.env`` or ``.properties`` file.
+    """Load settings from a TOML, YAML, JSON, ``.env``, ``.properties`` or INI file.
 
-    YAML is parsed as YAML 1.2. A warning is logged for values that YAML 1.1 parsers read
-    differently, such as ``off`` or ``0644``. All values in ``.env`` and ``.properties`` files are
+    A value that YAML 1.1 and 1.2 read differently, such as ``off`` or ``0644``, is rejected unless
+    ``model`` decides its meaning. All values in ``.env``, ``.properties`` and INI files are
     strings. In a ``.env`` file, names are lowercased, and ``__`` separates nested names. JSON may
     have comments and trailing commas if the ``settings`` extra is installed.
 
     Args:
         path: The file.
+        model: The application's model. Its types decide what unquoted YAML values mean, so ``off``
+            is ``False`` for a ``bool`` and ``"off"`` for a ``str``. The settings are not validated.
         encoding: The file's encoding. UTF-8 and UTF-16 are detected by default.
         format: The file format. By default the file name selects it, as in ``app.yml`` or
             ``.env.production``.
         profile: The active Spring or Quarkus profiles, as a list or a comma-separated string.
             ``"default"`` selects the shared settings. Required if the file has documents for
-            several profiles. Without it, names such as ``%prod.port`` are kept, with a warning.
+            several profiles, or names such as ``%prod.port``.
         dotted_names: ``"nest"`` reads ``db.pool_size`` as ``pool_size`` inside ``db``, and
             ``"keep"`` reads it as one name. By default, only ``.properties`` files are nested.
 
@@ -82,14 +88,17 @@ def load_settings(
         InvalidArgument: The file is malformed, ambiguous, larger than 4 MB or nested more than 100
             levels, or its format requires the ``settings`` extra and that is not installed.
     """
-    return _load(path, FileOptions(encoding, format, profile, dotted_names))
+    return _load(path, FileOptions(encoding, format, profile, dotted_names, model=model))
 
 
-def read_defaults(defaults: Mapping[str, Any] | PathLike | None) -> Mapping[str, Any]:
+def read_defaults(
+    defaults: Mapping[str, Any] | PathLike | None, model: type[Any] | None = None
+) -> Mapping[str, Any]:
     """Return an application's default settings, given as a mapping or a file path."""
     if defaults is None or isinstance(defaults, Mapping):
         return defaults or {}
-    return _load(defaults, FileOptions(spell="defaults=load_settings(path, {}={!r})".format))
+    spell = "defaults=load_settings(path, {}={!r})".format
+    return _load(defaults, FileOptions(spell=spell, model=model))
 
 
 def save_settings(
@@ -112,7 +121,7 @@ def save_settings(
         values: The settings. They must be JSON-serializable, except that dates and times are
             written as strings.
         path: The file.
-        format: The file format. By default the file name selects it.
+        format: The file format, which cannot be ``"ini"``. By default the file name selects it.
 
     Raises:
         OSError: The file cannot be written.
@@ -137,6 +146,8 @@ def read_settings(path: PathLike, options: FileOptions) -> tuple[dict[str, Any],
     with file.open("rb") as opened:
         data = opened.read(MAX_FILE_BYTES + 1)
     with _errors_naming(file):
+        if file_format in _SPRING_FORMATS:
+            check_profile_files(file, options)
         return decode_settings(data, file_format, options)
 
 
@@ -175,8 +186,8 @@ def decode_settings(
         raise ValueError(f"the file must be at most {MAX_FILE_BYTES:,} bytes")
     documents, warnings = _parse(_decode(data, options), file_format, options)
     values = _combine(documents, file_format, options)
-    if options.profile is None and file_format in ("yaml", "properties"):
-        warnings = [*unapplied_profiles(documents, options), *warnings]
+    if file_format in _SPRING_FORMATS:
+        warnings = [*_check_spring_file(documents, values, file_format, options), *warnings]
     return values, _truncated(warnings)
 
 
@@ -186,7 +197,8 @@ def encode_settings(values: Mapping[str, Any], file_format: Format) -> tuple[str
     plain = stored_form(values)
     try:
         text = serialize(plain, file_format)
-        return text, _changes_on_reading(plain, text, file_format)
+        warnings = _changes_on_reading(plain, text, file_format)
+        return text, [*warnings, *_obstacles_to_reading(plain, file_format)]
     except ImportError as error:
         raise _missing_dependency(error) from None
     except ValueError as error:
@@ -271,7 +283,9 @@ def _parse(
     text: str, file_format: Format, options: FileOptions
 ) -> tuple[Sequence[Any], Sequence[str]]:
     try:
-        return parse(text, file_format, use_environment=options.use_environment)
+        return parse(text, file_format, options)
+    except OptionNeeded:
+        raise
     except ImportError as error:
         raise _missing_dependency(error) from None
     except RecursionError:  # for example, a long chain of YAML merge keys
@@ -286,7 +300,8 @@ def _combine(documents: Sequence[Any], file_format: Format, options: FileOptions
     """Merge the documents that apply into one set of settings. Raises ValueError."""
     for document in documents:
         if not isinstance(document, dict):
-            raise ValueError(f"the top level must be a mapping; got {type(document).__name__}")
+            top = document.value if isinstance(document, Scalar) else document
+            raise ValueError(f"the top level must be a mapping; got {type(top).__name__}")
         if file_format == "yaml":  # Aliases add depth that the parser does not see.
             check_depth(document)
     selected = select_documents([each for each in documents if each], options)
@@ -297,10 +312,33 @@ def _combine(documents: Sequence[Any], file_format: Format, options: FileOptions
     except ValueAndSection as error:
         raise OptionNeeded("dotted_names", str(error), options.dotted_name_choices) from None
     if len(selected) > 1:
+        check_relaxed_names(selected)
         _check_overrides(values, options, is_nested=is_nested)
-    if file_format == "yaml" and (problem := same_names(values)):  # Others have only string keys.
+    return _with_yaml_values(values, options) if file_format == "yaml" else values
+
+
+def _with_yaml_values(values: Mapping[Any, Any], options: FileOptions) -> dict[str, Any]:
+    """Give each unquoted scalar its value. Raises ValueError if that is ambiguous."""
+    decided, problems = decide_scalars(values, options.model)
+    if problems:
+        raise ValueError("; ".join(_truncated(problems)))
+    if problem := same_names(decided):  # Other formats have only string keys.
         raise ValueError(problem)
-    return values
+    return decided
+
+
+def _check_spring_file(
+    documents: Sequence[Any], values: Mapping[str, Any], file_format: Format, options: FileOptions
+) -> list[str]:
+    """Raise ValueError if Spring or Quarkus would read other settings, and return any warnings."""
+    check_imports(values)
+    warnings = unapplied_profiles(documents, options) if options.profile is None else []
+    # Saved files hold templates in the same form, so a placeholder cannot be an error
+    may_have_placeholders = file_format == "properties" or has_framework_settings(documents)
+    if may_have_placeholders and (paths := paths_with_placeholders(values)):
+        names = ", ".join(_truncated(paths))
+        warnings.append(f"these settings keep their ${{...}} placeholders as text: {names}")
+    return warnings
 
 
 def _check_overrides(values: Mapping[str, Any], options: FileOptions, *, is_nested: bool) -> None:
@@ -319,7 +357,7 @@ def _changes_on_reading(values: Mapping[str, Any], text: str, file_format: Forma
     """Describe the settings that a format without types cannot reproduce exactly."""
     if file_format not in ("env", "properties"):
         return []
-    documents, _ = parse(text, file_format)
+    documents, _ = parse(text, file_format, FileOptions())
     loaded = nest(documents) if file_format == "properties" else documents[0]
     changed = [each for each in differences(values, loaded) if each.before is not None]
     renamed = "in lowercase" if file_format == "env" else "nested differently"
@@ -332,6 +370,16 @@ def _changes_on_reading(values: Mapping[str, Any], text: str, file_format: Forma
         for how, names in paths.items()
         if names
     ]
+
+
+def _obstacles_to_reading(values: Mapping[str, Any], file_format: Format) -> list[str]:
+    """Describe any setting that will be read as an instruction to Spring or Quarkus."""
+    try:
+        if file_format in _SPRING_FORMATS:
+            _check_spring_file([values], values, file_format, FileOptions())
+    except ValueError as error:
+        return [f"unlike a .json file, this file will not load as it is: {error}"]
+    return []
 
 
 def _missing_dependency(error: ImportError) -> ValueError:

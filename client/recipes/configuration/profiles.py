@@ -14,8 +14,8 @@ from typing import Any, Final
 
 from .dotted_names import Index, nest, split_name
 from .file_options import FileOptions, OptionNeeded
+from .paths import below
 from .quarkus import BUILT_IN_PROFILES, Override, in_merge_order, profiles_of, split_overrides
-from .values import below
 
 DEFAULT_PROFILE: Final = "default"
 MAX_EXPRESSION_TOKENS: Final = 200
@@ -37,9 +37,9 @@ class _Document:
 
     @classmethod
     def of(cls, values: Mapping[Any, Any]) -> _Document:
-        profiles, values = _take(values, _ON_PROFILE)
-        platforms, values = _take(values, _ON_PLATFORM)
-        legacy, values = _take(values, _PROFILES)
+        profiles, values = take(values, _ON_PROFILE)
+        platforms, values = take(values, _ON_PLATFORM)
+        legacy, values = take(values, _PROFILES)
         excluded = [[each] for each in legacy if each.startswith("!")]  # These must all hold.
         included = [each for each in legacy if not each.startswith("!")]
         return cls(values, [each for each in (profiles, platforms, included, *excluded) if each])
@@ -78,7 +78,7 @@ def select_documents(
                 f"pass {default} to let later documents override earlier ones",
             )
         return documents
-    wanted = _names(options.profile)
+    wanted = names_in(options.profile)
     if not wanted:  # probably an unset variable in a deployment script
         raise OptionNeeded("profile", "the profile name is empty", for_shared)
     split = [split_overrides(each.values) for each in parsed]
@@ -139,7 +139,7 @@ def _with_included(documents: Sequence[_Document], wanted: set[str]) -> set[str]
         active |= added
         applying = [each for each in documents if each.applies(active)]
         for document in applying:
-            wanted.update(_take(document.values, (*_PROFILES, "include"))[0])
+            wanted.update(take(document.values, (*_PROFILES, "include"))[0])
         for name in added:
             wanted.update(_group(applying, name))
     return active
@@ -166,39 +166,39 @@ def _with_parents(
 
 def _parents(values: Mapping[Any, Any]) -> list[str]:
     paths = ((root, "config", "profile", "parent") for root in ("smallrye", "quarkus"))
-    return [name for path in paths for name in _take(values, path)[0]]
+    return [name for path in paths for name in take(values, path)[0]]
 
 
 def _group(documents: Sequence[_Document], name: str) -> list[str]:
     path = (*_PROFILES, "group", name)
-    return [member for each in documents for member in _take(each.values, path)[0]]
+    return [member for each in documents for member in take(each.values, path)[0]]
 
 
-def _take(values: Mapping[Any, Any], path: Sequence[str]) -> tuple[list[str], dict[Any, Any]]:
+def take(values: Mapping[Any, Any], path: Sequence[str]) -> tuple[list[str], dict[Any, Any]]:
     """Return the list of names at a path, whether nested or dotted, and the other settings."""
     found: list[str] = []
     rest = dict(values)
-    wanted = [_relaxed(part) for part in path]
+    wanted = [relaxed(part) for part in path]
     for name, value in values.items():
-        if not _relaxed(name).startswith(wanted[0]):
+        if not relaxed(name).startswith(wanted[0]):
             continue
-        parts = [_relaxed(part) for part in split_name(name) if not isinstance(part, Index)]
+        parts = [relaxed(part) for part in split_name(name) if not isinstance(part, Index)]
         if parts == wanted and not isinstance(value, Mapping):
-            found += _names(rest.pop(name))
+            found += names_in(rest.pop(name))
         elif isinstance(value, Mapping) and parts == wanted[:-1][: len(parts)]:
-            inner, rest[name] = _take(value, path[len(parts) :])
+            inner, rest[name] = take(value, path[len(parts) :])
             found += inner
             if value and not rest[name]:
                 del rest[name]
     return found, rest
 
 
-def _relaxed(name: Any) -> str:
+def relaxed(name: Any) -> str:
     """Normalize a name as Spring does, so that ``onProfile`` equals ``on-profile``."""
     return str(name).lower().replace("-", "").replace("_", "")
 
 
-def _names(value: Any) -> list[str]:
+def names_in(value: Any) -> list[str]:
     """Return the items of a list or of a comma-separated string."""
     items = value if isinstance(value, list | tuple) else [value]
     names = (name for each in items if each is not None for name in str(each).split(","))
@@ -208,7 +208,8 @@ def _names(value: Any) -> list[str]:
 def _first_override(documents: Sequence[Mapping[Any, Any]]) -> str:
     """Return the first setting to which two documents give different values, if any."""
     seen: dict[Any, Any] = {}
-    return next(filter(None, (_add_new(seen, nest([each]), "") for each in documents)), "")
+    nested = (nest([each], is_partial=True) for each in documents)
+    return next(filter(None, (_add_new(seen, each, "") for each in nested)), "")
 
 
 def _add_new(seen: dict[Any, Any], values: Mapping[Any, Any], path: str) -> str:

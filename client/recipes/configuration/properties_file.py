@@ -8,19 +8,24 @@ from typing import Any, Final
 import javaproperties
 
 from .dotted_names import WORD, split_name
+from .file_options import FileOptions, OptionNeeded
 
 _NEXT_DOCUMENT: Final = re.compile(r"[#!]---\s*")
 """The comment that separates documents, since Spring Boot 2.4."""
+_SECTION_HEADER: Final = re.compile(r"\s*\[[^\[\]]+\]\s*(?:[;#].*)?")
 _BLANKS: Final = " \t\f"
 
 
-def read_properties(text: str) -> tuple[list[dict[str, str]], list[str]]:
+def read_properties(text: str, options: FileOptions) -> tuple[list[dict[str, str]], list[str]]:
     """Return the documents, with their names as written, and any warnings. Raises ValueError."""
     documents: list[dict[str, str]] = [{}]
     warnings = []
     for number, line in _logical_lines(text):
         if _NEXT_DOCUMENT.fullmatch(line):
             documents.append({})
+        if _SECTION_HEADER.fullmatch(line):
+            problem = f"line {number} has a section header, so this is an INI file"
+            raise OptionNeeded("format", problem, f"pass {options.spell('format', 'ini')}")
         try:
             entries = javaproperties.loads(line)
         except javaproperties.InvalidUEscapeError:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from .file_options import FileOptions
+from .file_options import FileOptions, OptionNeeded
 
 BUILT_IN_PROFILES: Final = ("dev", "test", "prod")
 """The profiles that every Quarkus application has, even if its file does not mention them."""
@@ -60,12 +60,18 @@ def in_merge_order(overrides: Iterable[Override], active: Sequence[str]) -> list
 
 
 def unapplied_profiles(documents: Iterable[Mapping[Any, Any]], options: FileOptions) -> list[str]:
-    """Warn about the overrides in a file that is read without a profile.
+    """Reject the overrides in a file that is read without a profile. Raises OptionNeeded.
 
-    This is not an error, because a name in any other file may start with a percent sign too.
+    A name in any other file may start with a percent sign too. So if the options say to keep names
+    as they are written, this returns a warning instead.
     """
-    names = profiles_of(each for document in documents for each in split_overrides(document)[1])
+    overrides = (each for document in documents for each in split_overrides(document)[1])
+    names = profiles_of(each for each in overrides if each.values)
     if not names:
         return []
-    problem = f"the Quarkus profiles {', '.join(names):.200} were not applied"
-    return [f"{problem}; select one with {options.spell('profile', names[0])}"]
+    problem = f"the file has the Quarkus profiles {', '.join(names):.200}"
+    advice = f"select one with {options.spell('profile', names[0])}"
+    if options.dotted_names == "keep":
+        return [f"{problem}, which were not applied; {advice}"]
+    keep = options.spell("dotted_names", "keep")
+    raise OptionNeeded("profile", problem, f"{advice}, or pass {keep} to keep the names as written")

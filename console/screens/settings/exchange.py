@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from ....client.errors import InvalidArgument
-from ....client.formats.suffixes import FORMATS, Format
+from ....client.formats.suffixes import WRITABLE_FORMATS, Format
 from ....client.recipes.configuration.files import Unrepresentable, encode_settings
 from ....client.recipes.configuration.redaction import looks_secret
 from ....client.recipes.configuration.release import Layer
@@ -48,7 +48,8 @@ async def _imported(
 ) -> tuple[Mapping[str, Any], Sequence[str]]:
     """Return the values to publish, and any warnings. ``mode`` is ``replace`` or ``merge``."""
     mode = choice(fields.text("mode", ""), "mode", ("replace", "merge"))
-    values, warnings = await in_worker(Upload.of(fields).parse)
+    upload = Upload.of(fields, context.models.get(layer.app))
+    values, warnings = await in_worker(upload.parse)
     if mode == "merge":
         values = merged([await read_values(context, layer, base), values])
     return values, warnings
@@ -62,7 +63,7 @@ async def export(context: ViewContext, thing: str) -> Mapping[str, Any]:
     itself, so it can show warnings first and never downloads an error.
     """
     layer, options = parse_layer(thing), context.options
-    file_format = choice(options.get("format", ""), "format", FORMATS) or "yaml"
+    file_format = choice(options.get("format", ""), "format", WRITABLE_FORMATS) or "yaml"
     written = options.get("release", "")
     if not re.fullmatch(r"[0-9]{1,18}", written):
         raise InvalidArgument(f"release must be a release number; got {written!r:.40}")

@@ -39,7 +39,7 @@ class Upload:
     options: FileOptions
 
     @classmethod
-    def of(cls, fields: Fields) -> Upload:
+    def of(cls, fields: Fields, model: type[Any] | None = None) -> Upload:
         """Read ``file`` (Base64) and its ``name``, or else ``text``. Raises InvalidArgument."""
         name = fields.text("name", "")
         try:
@@ -56,6 +56,7 @@ class Upload:
                 fields.text("dotted_names", ""), "dotted_names", get_args(DottedNames)
             ),
             use_environment=False,
+            model=model,
         )
         return cls(name, data, options)
 

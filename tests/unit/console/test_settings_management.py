@@ -9,7 +9,7 @@ from pydantic import BaseModel, SecretStr
 
 from etcd_pinwheel import InvalidArgument, load_settings
 from etcd_pinwheel.base.text.limits import MAX_FILE_BYTES
-from etcd_pinwheel.client.formats.suffixes import FORMATS
+from etcd_pinwheel.client.formats.suffixes import WRITABLE_FORMATS
 from etcd_pinwheel.console.fields import Fields
 from etcd_pinwheel.console.screen import ActionRejected
 from etcd_pinwheel.console.screens.settings.creating import model_defaults, name_problem
@@ -44,6 +44,7 @@ def rejection(name, data, **options):
         ("app.txt", b"db.size: 1", {"format": "yaml", "dotted_names": "nest"}),
         ("app.yaml", b"db.size: 1", {"dotted_names": "keep"}),
         ("app.json", b"{ }", {}),
+        ("app.ini", b"[db]\r\nhost = a\r\n", {}),
     ],
 )
 def test_an_upload_is_parsed_like_the_file_on_disk(tmp_path, name, data, options):
@@ -61,6 +62,8 @@ def test_an_upload_is_parsed_like_the_file_on_disk(tmp_path, name, data, options
         ("app.yaml", b"db.size: 1", "dotted_names", '"db.size" could be one name with dots'),
         ("app.properties", b"a=1\na.b=2", "dotted_names", "a has a value, and a.b is under it"),
         ("app.json", b'{"a": 1,,}', "content", "line 1 column 9"),
+        ("app.yaml", b"a: 1\nclosed: off", "content", "line 2 has off"),
+        ("app.properties", b"[db]\na=1", "format", "line 1 has a section header"),
         ("app.yaml", b"- 1", "content", "the top level must be a mapping"),
         ("app.yaml", b"a: .nan", "content", "a is nan"),
         ("app.json", b"[" * 1000 + b"]" * 1000, "content", "nesting exceeds the limit"),
@@ -71,6 +74,11 @@ def test_a_rejection_names_the_cause_and_the_field_that_fixes_it(name, data, fie
     assert rejected_field == field
     assert cause in problem
     assert "=" not in problem, "the message must not suggest Python arguments"
+
+
+def test_the_model_decides_what_an_upload_means():
+    upload = Upload.of(Fields({"text": "closed: off", "format": "yaml"}), dict[str, bool])
+    assert upload.parse() == ({"closed": False}, ())
 
 
 def test_an_oversized_file_is_not_parsed():
@@ -94,7 +102,7 @@ def test_an_invalid_field_is_named(field):
         Upload.of(Fields({"name": "a.yaml", "file": "", field: "?"}))
 
 
-@pytest.mark.parametrize("file_format", FORMATS)
+@pytest.mark.parametrize("file_format", WRITABLE_FORMATS)
 def test_an_export_can_be_imported(file_format):
     values = {"db": {"host": "北京", "password": "hunter2", "token": "secret://db"}}
     file = exported(values, file_format, None)

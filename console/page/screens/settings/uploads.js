@@ -15,7 +15,7 @@ const ENCODINGS = [
   ['cp1251', 'Windows-1251'],
 ];
 const OPTIONS = ['encoding', 'profile', 'dotted_names'];
-const READABLE = [...FORMATS, ['jsonc', 'JSONC']];
+const READABLE = [...FORMATS, ['jsonc', 'JSONC'], ['ini', 'INI']];
 const DEFAULTS = { name: '', file: '', format: 'yaml', encoding: '', profile: '', dotted_names: '' };
 
 /** The state of an `UploadForm`. `fields` is what the server needs to parse it. */

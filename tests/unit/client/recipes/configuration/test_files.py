@@ -59,13 +59,6 @@ def test_empty_files_have_no_settings(tmp_path: Path) -> None:
     assert (read_defaults(None), read_defaults({"a": 1})) == ({}, {"a": 1})
 
 
-def test_yaml_is_parsed_as_version_1_2(tmp_path: Path) -> None:
-    """YAML 1.1 reads Norway's country code as false, and a time of day as a number."""
-    (tmp_path / "s.yml").write_text("country: NO\ntime: 12:30\ncode: 010\n")
-    found = load_settings(tmp_path / "s.yml")
-    assert found == {"country": "NO", "time": "12:30", "code": 10}
-
-
 def test_env_variable_expansion_matches_python_dotenv(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -118,8 +111,8 @@ def test_other_names_require_a_format(name, tmp_path):
 
 @pytest.mark.parametrize("option", ["format", "dotted_names"])
 def test_an_invalid_option_is_rejected(option, tmp_path):
-    with pytest.raises(InvalidArgument, match=f"{option} must be .*; got 'ini'"):
-        load_settings(tmp_path / "a.json", **{option: "ini"})
+    with pytest.raises(InvalidArgument, match=f"{option} must be .*; got 'xml'"):
+        load_settings(tmp_path / "a.json", **{option: "xml"})
 
 
 @pytest.mark.parametrize(
@@ -142,7 +135,7 @@ def test_an_invalid_option_is_rejected(option, tmp_path):
         ("s.env", "A=1\n\n\nB='1", "line 4 must have the form"),
         ("s.properties", "a=1\ndir=C:\\users", r"line 2 has a \\u without four hex digits"),
         ("s.properties", "a.b=1\na[b]=2", r"a\.b is set twice"),
-        ("s.ini", "a=1", "must end in one of .*format='yaml'"),
+        ("s.xml", "a=1", "must end in one of .*format='yaml'"),
         ("s.json", " " * 4_000_001, "at most 4,000,000 bytes"),
     ],
 )

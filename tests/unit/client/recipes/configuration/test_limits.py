@@ -82,7 +82,7 @@ def test_a_long_name_is_not_repeated_without_bound(tmp_path):
 def test_a_long_base_60_number_is_a_string(tmp_path):
     text = "1:" * 5000 + "1"
     (tmp_path / "a.yaml").write_text(f"a: {text}")
-    assert load_settings(tmp_path / "a.yaml") == {"a": text}
+    assert load_settings(tmp_path / "a.yaml", model=dict[str, str]) == {"a": text}
 
 
 def test_a_stored_release_with_overlong_paths_is_unreadable():

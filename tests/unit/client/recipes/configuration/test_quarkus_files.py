@@ -40,11 +40,22 @@ def test_precedence(file_format, profile, host):
 
 @pytest.mark.parametrize("file_format", FILES)
 def test_a_missing_or_misspelled_profile_is_reported(file_format):
-    values, [warning] = load(FILES[file_format], None, file_format)
-    assert values["%prod"] == {"db": {"host": "p"}}
-    assert "profiles prod, dev, test were not applied" in warning
+    with pytest.raises(OptionNeeded, match="Quarkus profiles prod, dev, test; select one with"):
+        load(FILES[file_format], None, file_format)
     with pytest.raises(OptionNeeded, match="no profile 'production', only prod, dev, test"):
         load(FILES[file_format], "production", file_format)
+
+
+def test_prefixes_are_kept_on_request():
+    options = FileOptions(dotted_names="keep")
+    values, [warning] = decode_settings(b"'%prod': {a: 1}", "yaml", options)
+    assert values == {"%prod": {"a": 1}}
+    assert "profiles prod, which were not applied" in warning
+    assert "dotted_names='keep'" in encode_settings(values, "yaml")[1][0]
+
+
+def test_a_profile_can_override_one_item_of_a_list():
+    assert load("a[0]=x\na[1]=y\n%prod.a[1]=z", "prod") == ({"a": ["x", "z"]}, ())
 
 
 def test_a_built_in_profile_needs_no_overrides():

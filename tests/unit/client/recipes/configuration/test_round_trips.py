@@ -10,7 +10,7 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import InvalidArgument, SettingsError, load_settings, save_settings
-from etcd_pinwheel.client.formats.suffixes import FORMATS
+from etcd_pinwheel.client.formats.suffixes import FORMATS, WRITABLE_FORMATS
 from etcd_pinwheel.client.recipes.configuration.file_formats import parse
 from etcd_pinwheel.client.recipes.configuration.file_options import FileOptions
 from etcd_pinwheel.client.recipes.configuration.files import read_settings, write_settings
@@ -45,18 +45,21 @@ REPRESENTABLE = {
 }
 
 
-@pytest.mark.parametrize("suffix", FORMATS)
+@pytest.mark.parametrize("suffix", WRITABLE_FORMATS)
 @given(data=st.data())
 def test_what_a_format_can_hold_round_trips(suffix, folder, data):
     values, file = data.draw(REPRESENTABLE[suffix]), folder / f"a.{suffix}"
+    assume(not any(name.startswith("%") for name in values))  # These may be Quarkus profiles.
     assert write_settings(values, file, FileOptions()) == []
     loaded, warnings = read_settings(file, FileOptions())
-    assert (exactly(loaded), warnings) == (exactly(values), ())
+    assert exactly(loaded) == exactly(values)
+    assert all("placeholders" in each for each in warnings)
 
 
 @pytest.mark.parametrize("suffix", ["toml", "env", "properties"])
 @given(values=settings_with(WORDS | TEXTS, SCALARS | st.none()))
 def test_nothing_changes_silently(suffix, folder, values):
+    assume(not any(name.startswith("%") for name in values))
     file = folder / f"b.{suffix}"
     file.write_text("before")
     try:
@@ -88,6 +91,7 @@ def test_nothing_changes_silently(suffix, folder, values):
         ),
         ("properties", {"a": []}, r"a is \[\]"),
         ("properties", {"a.b": "1", "a": {"b": "2"}}, r"two settings would be named a\.b"),
+        ("ini", {"a": {"b": "c"}}, r"INI files can only be read; save as \.yaml"),
         ("json", {"a": ["\ud800"]}, r"'a\[0\]' contains an unpaired surrogate"),
     ],
 )
@@ -111,6 +115,7 @@ SYNTAX = st.sampled_from(
     [
         *("a", "a: ", "a=", "a.b", "[0]", "- ", "  ", "\n", "\n", "\n---\n", "\n#---\n", '{"a":'),
         *("&a ", "*a", "<<: ", "? ", "!!int ", "!!set ", "[a]\n", "spring.profiles: ", "9" * 5000),
+        *("${a", ":-", "}", "%(a)s", "off", "0644", "!!omap ", "!!pairs ", "%YAML 1.1\n---\n"),
     ]
 )
 FILES = st.lists(SYNTAX | st.sampled_from(FRAGMENTS), max_size=14).map("".join)
@@ -135,7 +140,7 @@ def test_any_file_loads_or_is_rejected_by_name(suffix, folder, text, profile, do
 def test_continuation_lines_are_joined_as_the_library_does(text):
     # After a line with only a backslash, Java sees a comment where the library sees a name.
     assume(not re.search(r"(?m)^( *\\\n)+ *[#!]", text))
-    assert parse(text, "properties")[0] == [javaproperties.loads(text)]
+    assert parse(text, "properties", FileOptions())[0] == [javaproperties.loads(text)]
 
 
 FIELDS = st.sampled_from(

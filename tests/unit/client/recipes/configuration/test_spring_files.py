@@ -210,3 +210,36 @@ def test_an_override_in_a_well_known_map_must_use_the_same_spelling(load):
     text = "logging.level: {org: {web: INFO}}\n---\nspring.profiles: dev\nlogging.level.org.web: X"
     with pytest.raises(InvalidArgument, match=r"org\.web is set twice.*use one spelling$"):
         load("a.yml", text, profile="dev", dotted_names="nest")
+
+
+@pytest.mark.parametrize("text", ["a[0]=x\na[2]=y", "a[1]=x\na[2]=y", "a[1].b=x"])
+def test_a_list_with_a_missing_item_is_rejected(load, text):
+    with pytest.raises(InvalidArgument, match="items of a must be numbered from 0 without gaps"):
+        load("a.properties", text)
+
+
+def test_an_override_that_needs_relaxed_binding_is_rejected(load):
+    text = "db: {max-size: 1, a_b: 1, ab: 2}\n---\nspring.profiles: prod\ndb: {ab: 3, maxSize: 2}"
+    with pytest.raises(InvalidArgument, match=r"db\.maxSize would not override db\.max-size"):
+        load("a.yml", text, profile="prod")
+    assert load("a.yml", text.replace("maxSize", "max-size"), profile="prod")["db"]["ab"] == 3
+
+
+@pytest.mark.parametrize("name", ["a.yml", "a.properties"])
+def test_an_import_is_rejected(load, name):
+    with pytest.raises(InvalidArgument, match=r"spring\.config\.import is not followed"):
+        load(name, "spring.config.import: optional:file:db.yml")
+
+
+def test_a_profile_with_its_own_file_is_rejected(load):
+    assert load("application-prod.yml", "a: 2", profile="prod") == {"a": 2}
+    assert load("application.yml", "a: 1", profile="default") == {"a": 1}
+    with pytest.raises(InvalidArgument, match=r"also has settings in application-prod\.yml"):
+        load("application.yml", "a: 1", profile="eu,prod")
+
+
+def test_placeholders_are_reported_by_name(load, logged):
+    assert load("a.yml", "greeting: Hello ${name}") == {"greeting": "Hello ${name}"}
+    load("a.yml", "spring:\n  url: ${URL:hunter2}")
+    load("a.properties", "db.host=${HOST}")
+    assert [each["reason"].rpartition(": ")[2] for each in logged] == ["spring.url", "db.host"]

@@ -1,7 +1,6 @@
-"""YAML 1.2 parsing, and warnings about values that YAML 1.1 parsers read differently."""
+"""YAML parsing, and the rejection of values that YAML 1.1 and 1.2 read differently."""
 
 import json
-import logging
 from collections import OrderedDict
 from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
@@ -14,16 +13,23 @@ from hypothesis import strategies as st
 
 from etcd_pinwheel import InvalidArgument, load_settings, save_settings
 from etcd_pinwheel.client import timestamps
-from etcd_pinwheel.client.formats.yaml_file import in_yaml_1_1, read_yaml, write_yaml
-from etcd_pinwheel.client.recipes.configuration.files import MAX_WARNINGS
+from etcd_pinwheel.client.formats.yaml_file import write_yaml
+from etcd_pinwheel.client.formats.yaml_scalars import in_yaml_1_1
+from etcd_pinwheel.client.recipes.configuration.file_options import FileOptions
+from etcd_pinwheel.client.recipes.configuration.files import MAX_WARNINGS, decode_settings
 from etcd_pinwheel.client.recipes.configuration.release import Release, stored_form
 
 OCTAL = (
-    "a number that is octal in YAML 1.1: "
-    "put it in quotes if it is a string, or write it in decimal if it is octal"
+    "a number with a leading zero, which is octal only in YAML 1.1: "
+    "convert it to decimal without the zero, or put it in quotes"
 )
-STRING_IN_1_1 = "a number that is a string in YAML 1.1: put it in quotes if it is a string"
-NUMBER_IN_1_1 = "a string that is a number in YAML 1.1: put it in quotes"
+STRING_IN_1_1 = (
+    "a number that is a string in YAML 1.1: "
+    "write it in a form such as 15, 0.5 or 1.0e+3, or put it in quotes"
+)
+NUMBER_IN_1_1 = (
+    "a string that is a number in YAML 1.1: write the number in decimal, or put it in quotes"
+)
 BOOLEAN = "{0}, which is a string in YAML 1.2 but {1} in YAML 1.1: write {1}, or put it in quotes"
 SWITCHES = {
     "off": BOOLEAN.format("off", "false"),
@@ -33,44 +39,76 @@ SWITCHES = {
     "08540": STRING_IN_1_1,
     "0o14": STRING_IN_1_1,
     "1e3": STRING_IN_1_1,
+    ".5e3": STRING_IN_1_1,
     "12:30": NUMBER_IN_1_1,
     "0x_": NUMBER_IN_1_1,
     "-0b__": NUMBER_IN_1_1,
 }
-"""The warning for each value. Warnings are logged, so they omit values that may be secrets."""
+"""The message for each value. Messages omit values that may be secrets."""
 SAME = [
     *("true", "12", "-1.5", "0x1F", "007", "1_000", ".inf", ".nan", "text", "2026-01-02", "~", "y"),
     *("'off'", '"12:30"', "!!str off", "&x !!str off", "|\n  off"),
+    *("!!bool off", "!!int 12", "!!float 1e3", "1.10", "1.0e+3", "0b11", "-0", "1."),
 ]
 
 
+def load(text):
+    return decode_settings(text.encode(), "yaml", FileOptions())[0]
+
+
+def rejection(text):
+    with pytest.raises(ValueError, match="line") as caught:
+        load(text)
+    return str(caught.value)
+
+
 @pytest.mark.parametrize("text", SWITCHES)
-def test_ambiguous_values_produce_a_warning(text: str) -> None:
+def test_ambiguous_values_are_rejected(text: str) -> None:
     for written, line in ((f"a: 1\nb: {text}\n", 2), (f"a: {{b: [{text}]}}", 1)):
-        _, (warning,) = read_yaml(written)
-        assert warning == f"line {line} has {SWITCHES[text]}"
+        assert rejection(written) == f"line {line} has {SWITCHES[text]}"
 
 
 @pytest.mark.parametrize("text", SWITCHES)
 def test_ambiguous_keys_should_be_quoted(text: str) -> None:
     problem = SWITCHES[text].partition(": ")[0]
     for written in (f"{text}: 1\n", f"a: {{{text}: 25}}"):
-        assert read_yaml(written)[1] == (f"line 1 has {problem}: put it in quotes",)
+        assert rejection(written) == f"line 1 has {problem}: put it in quotes"
 
 
-@pytest.mark.parametrize("text", ["0x_", "0b_", "0o_", "-_", "._", "+._e+1"])
+@pytest.mark.parametrize("text", ["0o_", "-_", "._", "+._e+1"])
 def test_numbers_have_digits(text: str) -> None:
-    assert read_yaml(f"a: {text}\n")[0] == [{"a": text}]
+    assert load(f"a: {text}\n") == {"a": text}
     assert pyyaml.safe_load(write_yaml({"a": text})) == {"a": text}
 
 
 @pytest.mark.parametrize("text", SAME)
-def test_unambiguous_values_produce_no_warning(text: str) -> None:
-    assert read_yaml(f"a: {text}\n")[1] == ()
+def test_unambiguous_values_load_as_in_pyyaml(text: str) -> None:
+    assert repr(load(f"a: {text}\n")) == repr(pyyaml.safe_load(f"a: {text}\n"))
 
 
-def test_an_alias_warns_once() -> None:
-    assert len(read_yaml("a: &a {b: off}\nc: *a\nd: {<<: *a}\n")[1]) == 1
+def test_an_alias_is_reported_once() -> None:
+    assert rejection("a: &a {b: off}\nc: *a\nd: {<<: *a}\n").count("line") == 1
+
+
+@pytest.mark.parametrize("text", ["!!int 0644", "!!int '0644'", "! off", "!!set {off}"])
+def test_a_tag_that_leaves_the_meaning_open_is_rejected(text):
+    assert rejection(f"a: {text}").startswith("line 1 has")
+
+
+def test_a_directive_decides_for_its_own_document():
+    text = "---\na: [off, 0644]\n"
+    assert load(f"%YAML 1.1\n{text}") == {"a": [False, 420]}
+    assert load(f"%YAML 1.2\n{text}") == {"a": ["off", 644]}
+    assert rejection(f"%YAML 1.1\n{text}---\nb: off").startswith("line 5 has off")
+    assert rejection(f"b: off\n...\n%YAML 1.1\n{text}").startswith("line 1 has off")
+    for disputed in ("y", "1e3"):
+        assert rejection(f"%YAML 1.1\n---\na: {disputed}").startswith("line 3 has")
+
+
+def test_a_duplicate_key_next_to_a_merge_key_is_rejected():
+    shared = "a: &a {x: 1}\nb: &b\n  <<: *a\n  x: 2\n"
+    assert load(shared + "c: {<<: *b}") == {"a": {"x": 1}, "b": {"x": 2}, "c": {"x": 2}}
+    assert rejection(shared + "  x: 3") == 'found duplicate key "x" (at line 5)'
 
 
 @given(st.text("0123456789.:-+eExob_", min_size=1, max_size=8))
@@ -98,33 +136,15 @@ LEAVES |= st.floats(allow_nan=False, allow_infinity=False)
 def test_saved_file_reads_the_same_in_pyyaml(value: Any) -> None:
     written = write_yaml({"a": value})
     assert repr(pyyaml.safe_load(written)) == repr({"a": value})
-    assert read_yaml(written) == ([{"a": value}], ())
+    assert repr(load(written)) == repr({"a": value})
 
 
-def test_warning_reaches_stderr_without_logging_setup(
-    tmp_path: Path, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    file = tmp_path / "a.yaml"
-    file.write_text("signup: off\n")
-    log = logging.getLogger("etcd_pinwheel")
-    monkeypatch.setattr(log, "propagate", False)  # pytest captures at the root logger.
-    assert load_settings(file) == {"signup": "off"}
-    output = capfd.readouterr().err
-    assert str(file) in output
-    assert "line 1 has off" in output
-
-
-def test_many_warnings_are_truncated(tmp_path: Path, logged: Any) -> None:
-    file = tmp_path / "a.yaml"
-    file.write_text("- NO\n" * 12)
-    with pytest.raises(InvalidArgument, match="must be a mapping"):
-        load_settings(file)
-    file.write_text("a:\n" + "- NO\n" * 12)
-    load_settings(file)
-    (event,) = logged
-    assert event["event"] == "settings_doubtful"
-    assert event["reason"].count("line ") == MAX_WARNINGS
-    assert event["reason"].endswith("and 7 more")
+def test_many_problems_are_truncated() -> None:
+    with pytest.raises(ValueError, match="must be a mapping; got int"):
+        load("12")
+    message = rejection("a:\n" + "- NO\n" * 12)
+    assert message.count("line ") == MAX_WARNINGS
+    assert message.endswith("and 7 more")
 
 
 @pytest.mark.parametrize(
@@ -137,11 +157,11 @@ def test_many_warnings_are_truncated(tmp_path: Path, logged: Any) -> None:
     ],
 )
 def test_tabs_between_words(text: str) -> None:
-    assert read_yaml(text) == ([{"pool": 3, "name": "a\tb"}], ())
+    assert load(text) == {"pool": 3, "name": "a\tb"}
 
 
 def test_tabs_after_a_dash() -> None:
-    assert read_yaml("a:\n-\tb\n- \tc:\td\n") == ([{"a": ["b", {"c": "d"}]}], ())
+    assert load("a:\n-\tb\n- \tc:\td\n") == {"a": ["b", {"c": "d"}]}
 
 
 @pytest.mark.parametrize(
@@ -198,12 +218,12 @@ def test_only_the_latest_timestamps_are_remembered(monkeypatch):
     monkeypatch.setattr(timestamps, "MAX_RECORDED", 2)
     monkeypatch.setattr(timestamps, "_by_text", OrderedDict())
     lines = (f"{name}: 2026-01-31 0{hour}:00:00" for hour, name in zip("1213", "abcd", strict=True))
-    (values,), _ = read_yaml("\n".join(lines))
+    values = load("\n".join(lines))
     assert "".join(text[10] for text in stored_form(values).values()) == " T  "
 
 
 def test_time_zones_and_keys_are_published_as_typed():
-    (values,), _ = read_yaml("2026-12-24: [2026-01-31T09:00:00Z, 2026-01-31 11:00:00 +2]")
+    values = load("2026-12-24: [2026-01-31T09:00:00Z, 2026-01-31 11:00:00 +2]")
     moments = values[date(2026, 12, 24)]
     assert {each.replace(tzinfo=each.tzinfo or UTC) for each in moments} == {
         datetime(2026, 1, 31, 9, tzinfo=UTC)
@@ -212,7 +232,7 @@ def test_time_zones_and_keys_are_published_as_typed():
 
 
 def test_a_changed_timestamp_does_not_keep_its_text():
-    (values,), _ = read_yaml("a: 2026-01-31 09:00:00")
+    values = load("a: 2026-01-31 09:00:00")
     changed = {"b": values["a"] + timedelta(hours=1), "c": values["a"].replace(hour=9)}
     assert stored_form(changed) == {"b": "2026-01-31T10:00:00", "c": "2026-01-31T09:00:00"}
 
@@ -232,4 +252,4 @@ def test_empty_documents_are_ignored(text, tmp_path):
 
 
 def test_an_anchor_can_be_redefined():
-    assert read_yaml("[&x 1, *x, &x 2, *x]") == ([[1, 1, 2, 2]], ())
+    assert load("a: [&x 1, *x, &x 2, *x]") == {"a": [1, 1, 2, 2]}

@@ -1,0 +1,134 @@
+"""A model decides what an unquoted YAML value means, wherever its type leaves one meaning."""
+
+from dataclasses import dataclass, make_dataclass
+from datetime import date, time, timedelta
+from enum import StrEnum
+from pathlib import Path
+from typing import Annotated, Any, Literal, NewType, TypedDict
+
+import pytest
+from pydantic import BaseModel, Field, SecretStr
+from pydantic_settings import BaseSettings
+
+from etcd_pinwheel import Config, ConfigError, InvalidArgument, load_settings
+from etcd_pinwheel.client.recipes.configuration.files import read_defaults
+
+
+class Mode(StrEnum):
+    OFF = "off"
+
+
+class Switches(TypedDict):
+    on: bool
+
+
+type Switch = bool | None
+Code = NewType("Code", str)
+
+
+@pytest.fixture
+def load(tmp_path):
+    def write_and_load(text, model, **options):
+        (tmp_path / "a.yaml").write_text(text)
+        return load_settings(tmp_path / "a.yaml", model=model, **options)
+
+    return write_and_load
+
+
+@pytest.mark.parametrize(
+    ("kind", "text", "value"),
+    [
+        *((kind, "off", False) for kind in (bool, Switch, Literal["auto"] | bool)),
+        *((kind, "off", "off") for kind in (str, Mode, Literal["off"] | int, str | list[str])),
+        *((kind, "0644", "0644") for kind in (str, SecretStr, Path, Code, Annotated[str, ""])),
+        *((str, text, text) for text in ("1.10", "007", "1_000", "1e3", "true", "2026-01-31")),
+        *((kind, "12:30", "12:30") for kind in (str, time)),
+        (int, "0o17", 15),
+        (int, "08", 8),
+        (float, "1e3", 1000.0),
+        (str | None, "null", None),
+        (int | str, "12", 12),
+        (timedelta, "30", 30),
+        (date, "2026-01-31", date(2026, 1, 31)),
+        *((kind[str], "[NO, SE]", ["NO", "SE"]) for kind in (list, set, frozenset)),
+        (tuple[str, bool], "[no, no]", ["no", False]),
+        (dict[str, bool], "{NO: NO, 1.10: on}", {"NO": False, "1.10": True}),
+        (dict[bool, int], "{on: 1}", {True: 1}),
+        (list[Switches] | None, "[{on: off}]", [{"on": False}]),
+    ],
+)
+def test_the_type_decides(load, kind, text, value):
+    assert repr(load(f"a: {text}", make_dataclass("Model", [("a", kind)]))) == repr({"a": value})
+
+
+@pytest.mark.parametrize(
+    ("kind", "text"),
+    [
+        *((kind, "0644") for kind in (int, float, int | str, Any)),
+        *((kind, "off") for kind in (bool | str, int, Any, object)),
+        *((kind, "12:30") for kind in (int, int | str, timedelta)),
+        (float | str, "1e3"),
+        (dict, "{on: 1}"),
+        (list, "[off]"),
+        (dict[int, str], "{0644: a}"),
+        (Switches, "{unknown: off}"),
+    ],
+)
+def test_a_type_that_does_not_leave_one_meaning_decides_nothing(load, kind, text):
+    with pytest.raises(InvalidArgument, match=r"line 2 has .* put it in quotes$"):
+        load(f"\na: {text}", make_dataclass("Model", [("a", kind)]))
+
+
+@dataclass
+class Db:
+    tls: bool
+    country: str
+
+
+class Shop(BaseModel):
+    db: Db
+    is_closed: bool = Field(alias="closed")
+
+
+def test_each_use_of_an_anchor_has_its_own_type(load):
+    values = load("closed: &x no\ndb: {<<: {tls: *x}, country: *x}", Shop)
+    assert values == {"closed": False, "db": {"tls": False, "country": "no"}}
+
+
+def test_types_apply_after_profiles_and_nesting(load):
+    text = "closed: on\n---\nspring.profiles: prod\ndb.tls: yes\n'%prod': {closed: off}"
+    values = load(text, Shop, profile="prod", dotted_names="nest")
+    assert values == {"closed": False, "db": {"tls": True}}
+
+
+def test_only_the_values_that_apply_must_be_unambiguous(load):
+    text = "a: 1\n---\nspring.profiles: no\na: off\n---\nspring.profiles: prod\na: 2"
+    assert load(text, None, profile="prod") == {"a": 2}
+    with pytest.raises(InvalidArgument, match=r"a\.yaml: line 4 has off"):
+        load(text, None, profile="no")
+
+
+def test_names_that_the_model_makes_equal_are_rejected(load):
+    with pytest.raises(InvalidArgument, match="True appears twice"):
+        load("on: 1\nyes: 2", dict[bool, int])
+
+
+def test_the_model_decides_for_a_file_of_defaults(tmp_path):
+    class Variables(BaseSettings):
+        closed: bool
+
+    (tmp_path / "a.yaml").write_text("closed: off")
+    assert read_defaults(tmp_path / "a.yaml", Variables) == {"closed": False}
+
+
+def test_the_configuration_of_the_client_follows_its_schema(tmp_path):
+    file = tmp_path / "etcd.yaml"
+    file.write_text("app: {closed: off}\netcd_pinwheel: {sync_interval: off, timeout: 1e1}")
+    config = Config.from_toml(file)
+    assert (config.sync_interval, config.timeout) == (None, 10)
+    file.write_text("cluster_id: 0123456701234567")
+    assert Config.from_toml(file) == Config(cluster_id="0123456701234567")
+    for text in ("metrics: off", "max_receive_bytes: 0644", "timeout: 1:30"):
+        file.write_text(text)
+        with pytest.raises(ConfigError, match=text.partition(":")[0]):
+            Config.from_toml(file)
