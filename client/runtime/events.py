@@ -405,15 +405,8 @@ def settings_doubtful(what: str, reason: str) -> None:
         _log("warning", "settings_doubtful", what=what, reason=reason)
 
 
-def settings_env_unknown(app: str, env: str, environments: Sequence[str], reason: str) -> None:
-    """Warn that an environment has no release. Without logging, Python writes this to stderr."""
-    if _admit(("settings_env_unknown", reason)) is not None:
-        fields = {"app": app, "env": env, "environments": list(environments), "reason": reason}
-        _log("warning", "settings_env_unknown", **fields)
-
-
 def settings_fallback(app: str, env: str, reason: str) -> None:
-    """Warn of a start on an earlier release. Without logging, Python writes this to stderr."""
+    """Warn of a start on an earlier release or on the defaults, also without logging."""
     if _admit(("settings_fallback", app, env, reason)) is not None:
         _log("warning", "settings_fallback", app=app, env=env, reason=reason)
 

@@ -92,7 +92,6 @@ ALWAYS_SHOWN = {
     "leader_work_failed",
     "mirror_keys_stranded",
     "settings_doubtful",
-    "settings_env_unknown",
     "settings_fallback",
     "threads_stand_still",
     "unexpected_error",

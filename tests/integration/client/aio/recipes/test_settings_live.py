@@ -213,17 +213,16 @@ def test_a_cache_file_is_used_after_inheritance_grows(
     etcd = connect([own_server.endpoint])
     copy = tmp_path / "copy.json"
     with Client([own_server.endpoint]) as other:
-        other.releases("billing", env="prod").publish({"db": "prod-db"})
-    with etcd.settings("billing", env="prod", cache_file=copy):
+        other.releases("billing").publish({"db": "prod-db"})
+    with etcd.settings("billing", cache_file=copy):
         pass
     set_timeout(etcd, 0.5)
     own_server.kill()
-    with etcd.settings("billing", env="prod", inherits=["common"], cache_file=copy) as settings:
+    with etcd.settings("billing", inherits=["common"], cache_file=copy) as settings:
         assert (settings.source, settings.current.db) == ("copy", "prod-db")
-    assert (
-        "but it lacks the newly inherited settings of common/default, common/prod"
-        in settings_warnings(logged)[0]
-    )
+    assert "lacks the newly inherited settings of common/default" in settings_warnings(logged)[0]
+    with pytest.raises(NotSent, match="lacks a required release"):
+        etcd.settings("billing", inherits=["common"], cache_file=copy, require_env=True).open()
 
 
 def test_a_cache_file_of_an_earlier_version_loads_with_a_warning(
@@ -248,22 +247,6 @@ def test_a_numeric_name_in_the_defaults_is_reported(etcd: Any, direct: Client, l
     with etcd.settings("billing", defaults={"ports": {"8080": "admin"}}) as settings:
         assert dict(settings.current.ports) == {"8080": "web"}
     assert settings_warnings(logged) == [doubt]
-
-
-def test_a_misspelled_name_is_reported(etcd: Any, direct: Client, logged: Any) -> None:
-    direct.releases("billing", env="prod").publish({"a": 1})
-    for app, env in (("billing", "prod"), ("biling", "prod"), ("billing", "production")):
-        with etcd.settings(app, env=env) as settings:
-            assert len(settings.current) == (env == "prod" and app == "billing")
-    with etcd.settings("biling", defaults={"a": 1}):
-        pass
-    with pytest.raises(SettingsError):
-        etcd.settings("bill", Needed).open()
-    assert [text.partition(": ")[0] for text in settings_warnings(logged)] == [
-        "nothing is published for biling/default, biling/prod",
-        "nothing is published for billing/default, billing/production",
-        "nothing is published for bill/default",
-    ]
 
 
 def test_names_with_dots(etcd: Any, direct: Client, logged: Any) -> None:

@@ -217,12 +217,10 @@ async def test_without_a_valid_release_the_error_is_unchanged(etcd, steps, use_h
         await settings(etcd, start_on_last_valid=use_history).open()
 
 
-async def test_an_environment_with_only_an_invalid_canary_obeys_require_env(etcd):
+async def test_an_environment_with_only_an_invalid_canary_does_not_fall_back_to_default(etcd):
     await play(etcd, "default 1, canary-a 2O")
-    async with settings(etcd) as new:
-        assert new.releases == {"shop/default": 1}
     with pytest.raises(SettingsError, match=ORIGINAL_ERROR):
-        await settings(etcd, require_env=True).open()
+        await settings(etcd).open()
 
 
 @pytest.mark.parametrize("use_history", [False, True])

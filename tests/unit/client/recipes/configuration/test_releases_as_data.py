@@ -15,7 +15,7 @@ from pydantic import BaseModel, SecretStr
 from etcd_pinwheel import InvalidArgument, SettingsError
 from etcd_pinwheel.client.recipes.configuration.cache_file import ReleaseCacheFile
 from etcd_pinwheel.client.recipes.configuration.dotted_names import name_with_dots
-from etcd_pinwheel.client.recipes.configuration.model import StoredModel, checker
+from etcd_pinwheel.client.recipes.configuration.model import LiveModel, StoredModel
 from etcd_pinwheel.client.recipes.configuration.release import (
     Canary,
     Layer,
@@ -23,13 +23,11 @@ from etcd_pinwheel.client.recipes.configuration.release import (
     Release,
     check_trial,
     layers,
-    unpublished,
 )
 from etcd_pinwheel.client.recipes.configuration.values import (
     Difference,
     Section,
     differences,
-    find,
     merged,
     path_with_two_values,
     references,
@@ -188,10 +186,9 @@ def test_equal_values_have_no_differences(values: dict[str, Any]) -> None:
 def test_settings_without_a_model() -> None:
     settings = Section({"db": {"hosts": ["a", {"port": 1}], "password": "hidden"}})
     assert settings.db.hosts[1].port == 1
-    assert settings["db"]["password"] == find(settings, "db.password") == "hidden"
+    assert settings["db"]["password"] == "hidden"
     assert "hidden" not in repr(settings) + repr(settings.db)
     assert pickle.loads(pickle.dumps(settings)) == settings
-    assert find(settings, "db.nothing.there") is None
     with pytest.raises(AttributeError, match="cannot be changed"):
         settings.db = 1
     with pytest.raises(
@@ -218,7 +215,7 @@ class Model(BaseModel):
 
 
 def test_validation_errors_omit_values() -> None:
-    check = checker(Model)
+    check = LiveModel(Model).load
     assert check({"db": {"size": "3"}}).db == Db(3)
     with pytest.raises(SettingsError) as caught:
         check({"db": {"size": "hidden", "ratio": "0,5"}, "password": ["hidden"]})
@@ -310,14 +307,3 @@ def test_cache_file_from_an_earlier_version(tmp_path: Path) -> None:
             copy.read(BILLING)
     copy.path.write_text(json.dumps({"common/prod": shared["billing/default"], **shared}))
     assert copy.read(BILLING) == found, "what was inherited then is left out"
-
-
-def test_names_without_releases_are_reported() -> None:
-    own, other = layers("billing", "prod", ()), layers("common", "prod", ())
-    both = layers("billing", "prod", ["common"])
-    assert unpublished(own, own[:1]) == unpublished(own, own[1:]) == ""
-    assert "for billing/default, billing/prod:" in unpublished(own, ())
-    assert "for common/default, common/prod:" in unpublished(both, own)
-    assert unpublished(both, other) == "", "an application may inherit everything"
-    everywhere = "common/default, common/prod, billing/default, billing/prod"
-    assert f"for {everywhere}:" in unpublished(both, ())
