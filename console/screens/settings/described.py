@@ -14,7 +14,7 @@ from ....client.recipes.configuration.redaction import SettingsMask
 from ....client.recipes.configuration.values import Section, below
 from ....client.recipes.mirroring.decoding import adapter
 from ...sentences import Sentence, say
-from .typed import Kind, Typed, split_path
+from .typed import InvalidValue, Kind, Typed, split_path
 
 MAX_LABEL_LENGTH: Final = 60
 """A longer description is shown as help text instead of as the label."""
@@ -60,8 +60,12 @@ class Description:
         """Return the metadata of any setting, including an entry of a free-form mapping."""
         if (found := self.settings.get(path)) is not None:
             return found
+        try:
+            names = split_path(path)
+        except InvalidValue:  # A remark about the whole release has an empty path.
+            return NOTHING
         schema, name = self._root, ""
-        for name in split_path(path):
+        for name in names:
             inner = self._resolved(schema)
             within = inner.get("properties", {}).get(name, inner.get("additionalProperties"))
             if not isinstance(within, Mapping):
