@@ -12,6 +12,7 @@ import pytest
 import etcd_pinwheel
 from tests.support.effort import scaled
 from tests.support.paths import ROOT
+from tests.support.promises.participant import Pool
 from tests.support.promises.participant_process import CommandFailed, Participant
 from tests.support.waiting import TIMEOUT_SECONDS, eventually
 
@@ -289,6 +290,54 @@ def test_extra_arrivals_form_later_rounds(both):
     ranges = sorted(results(calls))
     groups = [ranges[start : start + count] for start in range(0, len(ranges), count)]
     assert max_overlap([(group[0][0], max(last for _, last in group)) for group in groups]) == 1
+
+
+# Dynamic configuration
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("both")
+def test_a_canary_rolls_out_to_instances_of_both_releases(processes, direct):
+    old, releases = processes["old"], direct.releases("shop", env="prod")
+    old.call("manage", "publish", {"size": 1})
+    direct.releases("cart", env="prod").publish({})
+    fleet = {f"{version}-{zone}": processes[version] for version in VERSIONS for zone in "ab"}
+    for name, process in fleet.items():
+        app, inherits = ("shop", []) if name.endswith("a") else ("cart", ["shop"])
+        process.call("start_instance", name, app, inherits=inherits, labels={"zone": name[-1]})
+
+    def expect_sizes(a, b):
+        expected = {name: a if name.endswith("a") else b for name in fleet}
+        eventually(
+            lambda: {name: it.call("size_of", name) for name, it in fleet.items()} == expected
+        )
+
+    eventually(lambda: releases.reach().total == len(fleet))
+    invalid = releases.start_trial({"size": "2O"}, labels={"zone": "b"})
+    assert str(invalid.reach) == "selects 2 of 4 instances"
+    rejected_by = ("new-b (cart/prod)", "old-b (cart/prod)")
+    eventually(lambda: releases.reach(2).rejected_by == rejected_by)
+    with pytest.raises(etcd_pinwheel.CanaryRejected):
+        releases.promote(2)
+    releases.end_trial(2)
+
+    old.call("manage", "start_trial", {"size": 3}, labels={"zone": "a"})
+    expect_sizes(3, 1)
+    releases.widen_trial(3, labels={})
+    expect_sizes(3, 3)
+    eventually(lambda: not releases.reach(3).rejected_by)
+    releases.promote(3)
+    releases.start_trial({"size": 4}, labels={"zone": "a"})
+    expect_sizes(4, 3)
+    releases.end_trial(4)
+    expect_sizes(3, 3)
+
+    # The records outlast both a rewrite of the pointer by the last release and a compaction.
+    old.call("manage", "publish", {"size": "5O"})
+    direct.compact(direct.put("clock", "").revision)
+    assert old.call("history") == [5, 4, 3]
+    with direct.settings("shop", Pool, env="prod", start_on_last_valid=True) as late:
+        assert late.releases == {"shop/prod": 3}
 
 
 # Counters

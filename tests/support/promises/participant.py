@@ -10,6 +10,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import dataclass
 
 import etcd_pinwheel
 from etcd_pinwheel import Client
@@ -17,6 +18,11 @@ from etcd_pinwheel import Client
 TTL = 600
 """Longer than any test, so that an expiring lease cannot hide a waiter that missed its turn."""
 WORK_SECONDS = 0.005
+
+
+@dataclass
+class Pool:
+    size: int
 
 
 class Commands:
@@ -125,6 +131,22 @@ class Commands:
         counter = self._etcd.counter("total")
         with ThreadPoolExecutor(threads) as pool:
             return list(pool.map(lambda _: counter.add(1), range(threads * times)))
+
+    # Dynamic configuration
+
+    def start_instance(self, name, app, **options):
+        self._held[name] = self._etcd.settings(
+            app, Pool, env="prod", instance=name, **options
+        ).open()
+
+    def size_of(self, name):
+        return self._held[name].current.size
+
+    def manage(self, method, *arguments, **options):
+        getattr(self._etcd.releases("shop", env="prod"), method)(*arguments, **options)
+
+    def history(self):
+        return [each.number for each in self._etcd.releases("shop", env="prod").history(limit=3)]
 
 
 def main():
