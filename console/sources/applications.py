@@ -8,7 +8,7 @@ from typing import Final
 from ...client.errors import SettingsError
 from ...client.keys import prefix_end
 from ...client.recipes.configuration.release import ROOT, Layer, Pointer
-from ...client.recipes.configuration.reports import Report as Report
+from ...client.recipes.configuration.reports import Report
 from ...client.results import KeyValue
 from ...client.streams.watch import EventType
 from ..key_range import KeyRange
@@ -29,6 +29,8 @@ class Active:
     pointer: Pointer = field(default_factory=Pointer)
     error: str = ""
     """The error, if the pointer key cannot be read."""
+    revision: int = field(default=0, compare=False)
+    """The revision that wrote the pointer."""
 
 
 class SettingsKeys:
@@ -38,8 +40,10 @@ class SettingsKeys:
         self.layers: dict[Layer, Active] = {}
         self.reports: dict[bytes, Report] = {}
         """The latest report of each running instance, by key."""
+        self.unreadable: set[bytes] = set()
+        """The keys of the reports that cannot be parsed."""
         self.is_truncated = False
-        """Whether the scan stopped at :data:`MAX_LAYERS`."""
+        """Whether the scan left out layers, for example beyond :data:`MAX_LAYERS`."""
 
     def put(self, kv: KeyValue) -> None:
         """Apply a put."""
@@ -48,14 +52,19 @@ class SettingsKeys:
             return
         self.layers.setdefault(layer, Active())
         if kv.key == layer.pointer.encode():
-            self.layers[layer] = _parse_pointer(kv.value)
+            self.layers[layer] = _parse_pointer(kv)
         elif kv.key.startswith(layer.instances.encode()):
-            with suppress(SettingsError):
+            try:
                 self.reports[kv.key] = Report.from_json(kv.value, layer=layer)
+                self.unreadable.discard(kv.key)
+            except SettingsError:
+                self.reports.pop(kv.key, None)
+                self.unreadable.add(kv.key)
 
     def delete(self, key: bytes) -> None:
         """Apply a deletion."""
         self.reports.pop(key, None)
+        self.unreadable.discard(key)
         layer = layer_of(key)
         if layer is not None and key == layer.pointer.encode():
             self.layers[layer] = Active()
@@ -64,14 +73,13 @@ class SettingsKeys:
         """Return the running instances that use each layer, including those that inherit it."""
         found: dict[Layer, list[Report]] = {}
         for report in self.reports.values():
-            used = {each for name in report.releases if (each := _parse_layer(name)) is not None}
-            for layer in used | {report.layer}:
+            for layer in report.known_layers():
                 found.setdefault(layer, []).append(report)
         return found
 
     def consumers_of(self, layer: Layer) -> Sequence[Layer]:
         """Return the applications and environments whose instances use these settings."""
-        reports = (each for each in self.reports.values() if str(layer) in each.releases)
+        reports = (each for each in self.reports.values() if layer in each.known_layers())
         return list(dict.fromkeys(report.layer for report in reports))
 
 
@@ -87,14 +95,9 @@ def layer_of(key: bytes) -> Layer | None:
 _KINDS: Final = ("current", "instances/", "releases/")
 
 
-def _parse_layer(name: str) -> Layer | None:
-    app, slash, env = name.partition("/")
-    return Layer(app, env) if slash else None
-
-
-def _parse_pointer(value: bytes) -> Active:
+def _parse_pointer(kv: KeyValue) -> Active:
     try:
-        return Active(Pointer.from_json(value))
+        return Active(Pointer.from_json(kv.value), revision=kv.mod_revision)
     except SettingsError as error:
         return Active(error=str(error))
 

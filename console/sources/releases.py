@@ -1,11 +1,13 @@
 """The release history of one application and environment."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final
 
 from ...client.errors import SettingsError
+from ...client.keys import prefix_end
+from ...client.recipes.configuration.canary_history import Outcome, Rollout, outcomes
 from ...client.recipes.configuration.release import Layer, Pointer, Release
 from ...client.results import KeyValue
 from ...client.streams.watch import EventType
@@ -76,6 +78,8 @@ class Releases(Source):
         """The settings that each release's comment quotes, so that secrets can be masked."""
         self._cache: dict[int, Release] = {}
         """Ordered from least to most recently used."""
+        self._without_values: dict[int, Release] = {}
+        self._rollouts: dict[bytes, KeyValue] = {}
 
     @property
     def listed(self) -> Mapping[int, ReleaseSummary]:
@@ -95,8 +99,23 @@ class Releases(Source):
             del self._cache[next(iter(self._cache))]
         return release
 
+    def outcomes(self, pointer: Pointer, revision: int) -> Mapping[int, Outcome]:
+        """Return what had become of each listed canary at a revision. Revision 0 means now."""
+        found = []
+        for number, release in self._without_values.items():
+            written = self._listed[number].revision
+            rollout = Rollout.parse(
+                self._rollouts.get(self._layer.rollout(number).encode()), written
+            )
+            if revision and rollout.revision > revision:
+                rollout = Rollout()
+            if not revision or written <= revision:
+                found.append(replace(release, events=rollout.events))
+        return outcomes(found, pointer)
+
     async def follow(self) -> None:
         self._listed, self.quoted, self._cache = {}, {}, {}
+        self._without_values = {}
         found = await self.etcd.range(self._layer.pointer)
         try:
             latest = Pointer.from_json(found[0].value if found.kvs else None).latest
@@ -104,20 +123,33 @@ class Releases(Source):
             latest = 0
         keys = KeyRange.prefix(self._layer.releases.encode())
         latest = latest or await self.etcd.count(keys.start, keys.end, revision=found.revision)
-        await together(self._follow_new(keys, found.revision + 1), self._read_earlier(latest))
+        end = prefix_end(self._layer.rollouts)
+        oldest = self._layer.rollout(max(0, latest - MAX_LISTED)).encode()
+        records = await self.etcd.range(oldest, end, revision=found.revision)
+        self._rollouts = {kv.key: kv for kv in records}
+        watched = KeyRange(keys.start, end)
+        await together(self._follow_new(watched, found.revision + 1), self._read_earlier(latest))
 
     async def _follow_new(self, keys: KeyRange, start_revision: int) -> None:
         async with self.etcd.watch(keys.start, keys.end, start_revision=start_revision) as watch:
             async for batch in watch.batches():
                 for event in batch.events:
-                    number = self._layer.release_number(event.key)
-                    self._listed.pop(number, None)
-                    self.quoted.pop(number, None)
-                    self._cache.pop(number, None)
-                    if event.type is EventType.PUT:
-                        self._add(event.kv)
+                    self._apply(event.key, event.kv if event.type is EventType.PUT else None)
                 if batch.events:
                     self.changed()
+
+    def _apply(self, key: bytes, kv: KeyValue | None) -> None:
+        """Apply a put, or a deletion if ``kv`` is None."""
+        if not key.startswith(self._layer.releases.encode()):
+            self._rollouts.pop(key, None)
+            if kv is not None:
+                self._rollouts[key] = kv
+            return
+        number = self._layer.release_number(key)
+        for table in (self._listed, self.quoted, self._cache, self._without_values):
+            table.pop(number, None)
+        if kv is not None:
+            self._add(kv)
 
     async def _read_earlier(self, last: int) -> None:
         """Read releases in batches, newest first, until a limit is reached."""
@@ -145,6 +177,7 @@ class Releases(Source):
             listed = ReleaseSummary(number, kv.mod_revision, trouble=str(error))
         else:
             listed = ReleaseSummary.of(kv, release)
+            self._without_values[number] = replace(release, values={})
             self.quoted[number] = quoted_values(release.comment, release.values)
         self._listed[number] = listed
         if listed.seconds is not None:

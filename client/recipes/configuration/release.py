@@ -14,7 +14,7 @@ third key. The pointer cannot hold that record, because an older publisher drops
 
 import json
 import math
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 from hashlib import sha256
@@ -33,6 +33,12 @@ from .values import DEFAULT_ENV, all_values, below, same_names
 ROOT: Final = "settings"
 MALFORMED: Final = (ValueError, TypeError, KeyError, OverflowError, RecursionError)
 """The errors that parsing a stored value can raise."""
+
+
+def percentile(release: int, instance: str) -> float:
+    """Return the percentage above which a release's canary includes an instance."""
+    digest = sha256(f"{release} {instance}".encode()).digest()
+    return int.from_bytes(digest[:4]) * 100 / 2**32
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,8 +69,7 @@ class Canary:
         """
         if any(labels.get(name) != value for name, value in self.labels.items()):
             return False
-        digest = sha256(f"{self.release} {instance}".encode()).digest()
-        return int.from_bytes(digest[:4]) * 100 < self.percent * 2**32
+        return percentile(self.release, instance) < self.percent
 
     @classmethod
     def from_fields(cls, fields: Mapping[str, Any]) -> Canary:
@@ -305,6 +310,15 @@ class Layer:
         return f"{self.prefix}releases/"
 
     @property
+    def rollouts(self) -> str:
+        """The prefix of the canaries' events.
+
+        It sorts after the releases, because listings expect the pointer first, and read everything
+        before the releases.
+        """
+        return f"{self.prefix}rollouts/"
+
+    @property
     def instances(self) -> str:
         return f"{self.prefix}instances/"
 
@@ -312,12 +326,7 @@ class Layer:
         return f"{self.releases}{number:010}"
 
     def rollout(self, number: int) -> str:
-        """Return the key of a canary's events.
-
-        It sorts after the releases, because listings expect the pointer first, and read everything
-        before the releases.
-        """
-        return f"{self.prefix}rollouts/{number:010}"
+        return f"{self.rollouts}{number:010}"
 
     def release_number(self, key: bytes) -> int:
         """Return the number in a release's key, or 0 for any other key."""
@@ -340,24 +349,6 @@ def layers(app: str, env: str, inherits: Iterable[str]) -> tuple[Layer, ...]:
             raise InvalidArgument(f"{argument} must be a non-empty name without '/'; got {name!r}")
     envs = dict.fromkeys((DEFAULT_ENV, env))
     return tuple(Layer(name, each) for name in dict.fromkeys(names) for each in envs)
-
-
-def unpublished(wanted: Sequence[Layer], found: Container[Layer]) -> str:
-    """Return a warning about applications without releases, whose names are probably misspelled.
-
-    An application that inherits all of its settings is normal, but inheriting from an application
-    without releases is not. Returns an empty string if there is nothing to report.
-    """
-    apps: dict[str, list[Layer]] = {}
-    for layer in wanted:
-        apps.setdefault(layer.app, []).append(layer)
-    empty = [app for app, parts in apps.items() if not any(part in found for part in parts)]
-    if len(empty) < len(apps):
-        empty = [app for app in empty if app != wanted[-1].app]
-    if not empty:
-        return ""
-    names = ", ".join(str(layer) for app in empty for layer in apps[app])
-    return f"nothing is published for {names}: check the names with `pinwheel settings list`"
 
 
 def check_size(values: object, max_bytes: int = MAX_RELEASE_BYTES) -> None:

@@ -24,7 +24,7 @@ export function Screen({ view, ...tools }) {
     <${NewApplication} view=${view} ...${tools} /><//><${Application} key=${view.thing} view=${view} ...${tools} />`;
 }
 
-/** The instances that rejected a release or use a fallback, and their error. */
+/** The instances that have an error or use a fallback. */
 function Problem({ problem: [name, instances, count, error], masked }) {
   const who =
     count > instances.length
@@ -86,7 +86,7 @@ function Application({ view, at, isPast, place, canWrite, options, setOptions, g
 
   /** Start a draft. If it replaces unpublished changes, the user can undo that. */
   const startDraft = (fields) => {
-    setDraft({ base: present, ...fields });
+    setDraft({ base: present, canaries: isPast ? [] : view.trials.map((each) => each.release), ...fields });
     if (draft && Object.keys(draft.changes).length) notify(t('settings.draft-replaced'), () => setDraft(draft));
     go('settings', thing, null);
   };

@@ -37,7 +37,7 @@ EPHEMERAL: Final[frozenset[Kind]] = frozenset(
 """Keys that are only meaningful with the lease that their owner gave them."""
 
 _SETTINGS: Final = re.compile(
-    rb"(%s/[^/]+/[^/]+/)(?:(current)|releases/(\d{10})|instances/([0-9a-f]{1,16}))\Z"
+    rb"(%s/[^/]+/[^/]+/)(?:(current)|(?:releases|rollouts)/(\d{10})|instances/([0-9a-f]{1,16}))\Z"
     % ROOT.encode()
 )
 _JOB_ID: Final = rb"[0-9a-f]{4}-[0-9a-f]{16}-[0-9a-f]{8}"
@@ -63,7 +63,7 @@ class Owner:
     layer: bytes = b""
     """For settings keys, the prefix of their application and environment, with any namespace."""
     release: int = 0
-    """For a release, its number."""
+    """For a release or the record of its canary, the release number."""
 
 
 def owner_of(key: bytes, value: bytes, lease: int) -> Owner | None:

@@ -7,7 +7,10 @@ from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
 from ....client.errors import SettingsError
+from ....client.recipes.configuration.reach import Reach
 from ....client.recipes.configuration.release import Canary, Layer, Pointer
+from ....client.recipes.configuration.release_state import Head
+from ....client.recipes.configuration.reports import Audience
 from ....client.recipes.configuration.values import DEFAULT_ENV
 from ...key_range import KeyRange
 from ...screen import Screen, View
@@ -26,7 +29,7 @@ from ...view_context import ViewContext
 from . import actions, management
 from .described import Description, description_of
 from .instance_list import instance_list
-from .instances import Reports, canary_size, groups, problems, release_counts, title
+from .instances import Reports, groups, possible_sizes, problems, release_counts, title
 from .lanes import bands, marks
 from .merging import applications, parse_layer
 from .preview import preview
@@ -53,6 +56,10 @@ class CanarySummary:
     percent: float
     count: int
     """The number of instances in the canary."""
+    rejected: int
+    """The number of those that have rejected its release."""
+    sizes: Sequence[int] | None
+    """The numbers of instances that it can have, or None for any number."""
     changes: Sequence[Change]
     more: int
     """The number of changes that are not listed."""
@@ -82,21 +89,29 @@ async def view(context: ViewContext, thing: str) -> View:
     ]
     masked = masked_messages(messages, [*values.values(), *releases.quoted.values()], description)
     present = await context.present()
+    reaches = _reaches(keys, layer, pointer, ALL_SETTINGS.is_within(present.readable))
+    env = layer.env if environments[layer.app] > 1 else ""
     return {
-        "title": title(layer, layer.env if environments[layer.app] > 1 else "", active, instances),
+        "title": title(layer, env, active, instances, reaches[-1] if reaches else None),
         "thing": str(layer),
         "apps": [_application(each, environments, keys, reports) for each in layers],
         "is_truncated": now.is_truncated,
         "release": pointer.release,
         "present": now.layers.get(layer, Active()).pointer.release,
+        "token": Head(layer, pointer, active.revision).token,
         "trouble": active.error,
         "count": len(instances),
         "groups": groups(instances, layer, pointer),
         "instances": listing,
         "trials": [
-            _summary(each, canary_size(each, instances, layer), pointer, values, description)
-            for each in reversed(pointer.trials)
-        ],
+            _summary(canary, reach, instances, pointer, values, description)
+            for canary, reach in zip(pointer.trials, reaches, strict=True)
+        ][::-1],
+        "canary_sizes": possible_sizes(pointer.latest + 1, instances),
+        "outcomes": {
+            str(number): [outcome.kind, outcome.author, outcome.by]
+            for number, outcome in releases.outcomes(pointer, context.revision).items()
+        },
         "troubles": instance_problems,
         "releases": history[:MAX_RELEASES],
         "earlier": history[MAX_RELEASES].number if len(history) > MAX_RELEASES else 0,
@@ -125,10 +140,12 @@ async def _past_keys(context: ViewContext, now: SettingsKeys, layer: Layer) -> S
     """Read the pointers and instance reports at the selected revision."""
     present = await context.present()
     readable = readable_settings(present.readable)
-    if len(now.layers) > MAX_PAST_LAYERS:
+    if is_partial := len(now.layers) > MAX_PAST_LAYERS:
         own = KeyRange.prefix(layer.prefix.encode())
         readable = [part for each in readable if (part := each.part(own)) is not None]
-    return (await read_settings_keys(context.etcd, readable, context.revision))[0]
+    keys, _ = await read_settings_keys(context.etcd, readable, context.revision)
+    keys.is_truncated |= is_partial
+    return keys
 
 
 def _application(
@@ -164,9 +181,20 @@ async def _deployed_values(releases: Releases, pointer: Pointer) -> ValuesByRele
     return found
 
 
+def _reaches(keys: SettingsKeys, layer: Layer, pointer: Pointer, may_read_all: bool) -> list[Reach]:
+    """Count the instances of each running canary, oldest first."""
+    if not pointer.trials:
+        return []
+    is_complete = may_read_all and not keys.is_truncated and not keys.unreadable
+    unknown = "" if is_complete else "some reports cannot be read"
+    audience = Audience.of(layer, pointer, keys.reports.values(), unknown)
+    return [audience.reach(pointer, canary.release) for canary in pointer.trials]
+
+
 def _summary(
     canary: Canary,
-    count: int,
+    reach: Reach,
+    instances: Reports,
     pointer: Pointer,
     values: ValuesByRelease,
     description: Description | None,
@@ -174,7 +202,16 @@ def _summary(
     before, after = values.get(pointer.release), values.get(canary.release)
     changed = () if before is None or after is None else changes(before, after, description)
     listed, more = changed[:MAX_CANARY_CHANGES], len(changed[MAX_CANARY_CHANGES:])
-    return CanarySummary(canary.release, canary.labels, canary.percent, count, listed, more)
+    return CanarySummary(
+        canary.release,
+        canary.labels,
+        canary.percent,
+        count=reach.selected,
+        rejected=len(reach.rejected_by),
+        sizes=possible_sizes(canary.release, instances),
+        changes=listed,
+        more=more,
+    )
 
 
 async def _timeline(
@@ -206,6 +243,7 @@ SCREEN: Final = Screen(
     actions={
         "publish": actions.publish,
         "back": actions.roll_back,
+        "undo": actions.undo,
         "widen": actions.resize_canary,
         "end": actions.end_canary,
         "again": actions.resume_canary,

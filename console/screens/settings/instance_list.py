@@ -3,18 +3,18 @@
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal, TypeAlias, get_args
 
 from ....client.recipes.configuration.masking import mask
 from ....client.recipes.configuration.release import Layer, Pointer
-from ...sources.applications import Report
-from .instances import release_of
+from ....client.recipes.configuration.reports import Report
+from .instances import has_rejected, release_of
 
 MAX_ROWS: Final = 200
 MAX_ERROR_LENGTH: Final = 2_000
 
-State: TypeAlias = Literal["rejected", "cache", "defaults", "pending", "current"]
-_MOST_URGENT_FIRST: Final[Sequence[State]] = ("rejected", "cache", "defaults", "pending", "current")
+State: TypeAlias = Literal["rejected", "cache", "defaults", "failing", "pending", "current"]
+_MOST_URGENT_FIRST: Final[Sequence[State]] = get_args(State)
 _DIGITS: Final = re.compile(r"[0-9]+")
 
 
@@ -85,8 +85,10 @@ def _state(report: Report, layer: Layer, pointer: Pointer) -> State:
         return "cache"
     if report.source == "defaults":
         return "defaults"
-    if report.trouble:
+    if has_rejected(report):
         return "rejected"
+    if report.trouble:
+        return "failing"
     # Without its labels, an instance may or may not be eligible for each canary
     candidates = [{}, *(canary.labels for canary in pointer.trials)]
     expected = {

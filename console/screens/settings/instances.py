@@ -1,12 +1,14 @@
 """Summaries of the releases that instances run. No I/O."""
 
 import math
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from itertools import groupby
+from itertools import accumulate, groupby
 from typing import Final, TypeAlias
 
-from ....client.recipes.configuration.release import Canary, Layer, Pointer
+from ....client.recipes.configuration.reach import Reach
+from ....client.recipes.configuration.release import Layer, Pointer, percentile
 from ....client.recipes.configuration.reports import SettingsUser
 from ...sentences import Sentence, say
 from ...sources.applications import Active
@@ -51,33 +53,30 @@ def release_of(report: SettingsUser, layer: Layer) -> int | None:
     return report.releases.get(str(layer))
 
 
-def canary_size(canary: Canary, reports: Reports, layer: Layer) -> int:
-    """Return the number of instances in a canary.
+def possible_sizes(release: int, reports: Reports) -> list[int] | None:
+    """Return the numbers of instances that a release's canary can have, or None for any number.
 
-    Older clients do not report their labels, so a canary with labels counts the instances that
-    already run its release.
+    Instances with the same name join a canary together.
     """
-    if canary.labels:
-        return sum(release_of(report, layer) == canary.release for report in reports)
-    return sum(canary.includes(report.instance, {}) for report in reports)
+    names = Counter(report.instance for report in reports)
+    if len(names) == len(reports):
+        return None
+    in_order = sorted(names, key=lambda name: percentile(release, name))
+    return list(accumulate(names[name] for name in in_order))
 
 
 def percent_for(release: int, reports: Reports, wanted: int) -> float:
-    """Return the percentage at which a release's canary includes ``wanted`` instances.
+    """Return a round percentage at which a release's canary includes ``wanted`` instances.
 
-    Instances with the same name join a canary together, so it may include more.
+    It includes more if that number is not one of :func:`possible_sizes`.
     """
-
-    def count(percent: float) -> int:
-        canary = Canary(release, {}, percent)
-        return sum(canary.includes(report.instance, {}) for report in reports)
-
-    low, high = 0.0, 100.0
-    for _ in range(40):
-        middle = (low + high) / 2
-        low, high = (low, middle) if count(middle) >= wanted else (middle, high)
-    rounded = (math.ceil(high * 10**digits) / 10**digits for digits in range(12))
-    return next((each for each in rounded if count(each) == count(high)), high)
+    thresholds = sorted(percentile(release, report.instance) for report in reports)
+    if not 0 < wanted <= len(thresholds):
+        return 100.0
+    low = thresholds[wanted - 1]
+    high = next((each for each in thresholds if each > low), 100.0)
+    rounded = ((math.floor(low * 10**digits) + 1) / 10**digits for digits in range(12))
+    return next((each for each in rounded if low < each <= high), high)
 
 
 def inherits_of(reports: Reports, app: str) -> tuple[str, ...]:
@@ -88,10 +87,13 @@ def inherits_of(reports: Reports, app: str) -> tuple[str, ...]:
     return tuple(name for name in found if name != app)
 
 
-def title(layer: Layer, env: str, active: Active, reports: Reports) -> list[Sentence]:
+def title(
+    layer: Layer, env: str, active: Active, reports: Reports, reach: Reach | None = None
+) -> list[Sentence]:
     """Return the headline: the active release, followed by the state of the rollout.
 
-    ``env`` is empty if the application has only one environment.
+    ``env`` is empty if the application has only one environment. ``reach`` is that of the newest
+    canary, if there is one.
     """
     count, pointer = len(reports), active.pointer
     if active.error:
@@ -99,10 +101,12 @@ def title(layer: Layer, env: str, active: Active, reports: Reports) -> list[Sent
     first = say("settings.uses", layer.app, env, pointer.release)
     if not pointer.release:
         first = say("settings.no-release", layer.app, env)
-    if pointer.trials:
-        canary = pointer.trials[-1]
-        size = canary_size(canary, reports, layer)
-        return [first, say("settings.tried", canary.release, size, count)]
+    if reach is not None:
+        number = pointer.trials[-1].release
+        if reach.rejected_by:
+            return [first, say("settings.rejected", number, len(reach.rejected_by), reach.selected)]
+        tried = say("settings.tried", number, reach.selected, reach.total, bool(reach.unknown))
+        return [first, tried]
     if not pointer.release:
         inheriting = sum(bool(report.releases) for report in reports)
         return [first, say("settings.without", count, inheriting)]
@@ -116,11 +120,18 @@ def _has_problem(report: SettingsUser) -> bool:
     return bool(report.trouble) or report.source != "etcd"
 
 
+def has_rejected(report: SettingsUser) -> bool:
+    """Return whether an instance rejected a release, as opposed to having a failed callback."""
+    return bool(report.trouble if report.rejected is None else report.rejected)
+
+
 def problems(reports: Reports) -> list[Sentence]:
-    """Name the instances that rejected a release or use a fallback, grouped by their error."""
+    """Name the instances that have an error or use a fallback, grouped by their error."""
     found: dict[tuple[str, str], list[str]] = {}
     for report in sorted(filter(_has_problem, reports), key=lambda report: report.instance):
-        kind = report.source if report.source in ("copy", "defaults") else "kept"
+        kind = "kept" if has_rejected(report) else "failing"
+        if report.source in ("copy", "defaults"):
+            kind = report.source
         found.setdefault((kind, report.trouble), []).append(report.instance)
     largest_first = sorted(found.items(), key=lambda item: -len(item[1]))
     return [

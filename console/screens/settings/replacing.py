@@ -5,6 +5,7 @@ from typing import Any
 
 from ....client.errors import InvalidArgument, SettingsError
 from ....client.recipes.configuration.release import Layer, Pointer, Release
+from ....client.recipes.configuration.release_state import Head
 from ...fields import Fields
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
@@ -49,13 +50,17 @@ async def review(
 ) -> Mapping[str, Any]:
     """Return what would change if the values replaced the active release, and any objections.
 
-    The page sends ``base`` and ``canaries`` back to :func:`publish_reviewed`.
+    The page sends ``base`` and ``based_on`` back to :func:`publish_reviewed`.
     """
+    # If the layer has changed since ``pointer`` was read, this token matches no state.
+    stored = await context.etcd.get(layer.pointer)
+    token = Head(layer, pointer, stored.mod_revision if stored else 0).token
     before = await values_or_empty(context, layer, pointer.release)
     effective = await effective_values(context, await applications(context), layer, values)
     model = context.models.get(layer.app)
     return {
         "base": pointer.release,
+        "based_on": token,
         "canaries": canaries_of(pointer),
         **await in_worker(_assess, before, values, model, effective),
     }
@@ -92,21 +97,12 @@ def canaries_of(pointer: Pointer) -> list[int]:
 async def publish_reviewed(
     writer: Writer, layer: Layer, values: Mapping[str, Any], fields: Fields, *, base: int
 ) -> ActionResult:
-    """Publish values with a ``comment``, unless the layer has changed since their review.
-
-    ``based_on`` only guards the active release. Publishing also ends all canaries, so a canary that
-    the review did not list is a conflict too.
-    """
-    comment, reviewed = fields.text("comment", "").strip(), fields.list("canaries", [])
-    target = Target(writer, layer, await applications(writer.context))
-    target.pointer = await read_pointer(writer.context, layer)  # Undo resumes its canaries.
-    if unseen := [each for each in canaries_of(target.pointer) if each not in reviewed]:
-        raise ActionRejected(say("manage.new-canary", unseen[-1]))
-    try:
+    """Publish values that derive from release ``base``, unless the layer has changed since."""
+    comment = fields.text("comment", "").strip()
+    target = await Target.of(writer, fields, layer, base=base)
+    async with target.explaining_refusals(values=values):
         release = await target.releases.publish(
-            values, author=writer.author, comment=comment, based_on=base
+            values, author=writer.author, comment=comment, based_on=target.token
         )
-    except SettingsError as error:
-        raise await target.refused(error, base, values) from None
     said = say("manage.published", release.number, layer.app, layer.env)
-    return await target.done(said, release.number, target.back(base, release.number))
+    return await target.activated(said, release.number, release.token)

@@ -11,6 +11,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from etcd_pinwheel.client.formats.suffixes import FORMATS
+from etcd_pinwheel.client.recipes.configuration.release import Layer
+from etcd_pinwheel.client.recipes.configuration.release_state import Head
 from etcd_pinwheel.console.screens import SCREENS
 from tests.support.malformed import EXTREME_JSON, as_bytes, each_extreme, mutated, mutated_json
 
@@ -18,6 +20,13 @@ FILE = b64encode(b'{"keys": [{"key": "sent/a", "value": "1"}]}').decode()
 RESTORE = {"names": ["sent/a"], "at": 1, "known": 2}
 UPLOAD = {"name": "a.json", "file": FILE, "encoding": "cp1252"}
 TYPED = {"text": "a.b: 1", "format": "yaml", "profile": "a", "dotted_names": "nest"}
+
+
+def unpublished(env, app="sent"):
+    """Return the fields that name an environment, in its state before the first release."""
+    return {"thing": f"{app}/{env}", "based_on": Head.parse(Layer(app, env), None).token}
+
+
 BODIES = {
     "keys/save": {"name": "sent/a", "known": 0, "value": "1", "done": 0, "skipped": ["a"]},
     "keys/delete": {"folder": "sent/", "known": 2, "begin": "", "seen": 1},
@@ -37,15 +46,22 @@ BODIES = {
     "overview/defragment": {"member": "missing", "risk": "", "word": ""},
     "overview/promote": {"member": "nobody"},
     "settings/preview": {"thing": "sent/a", "base": 0, "changes": {"a.b": ["json", "[1]"]}},
-    "settings/publish": {"thing": "sent/b", "base": 0, "comment": "a", "count": 1, "changes": {}},
-    "settings/back": {"thing": "sent/b", "to": 1, "base": 0},
-    "settings/again": {"thing": "sent/b", "release": 1, "labels": {"a": "b"}, "percent": "1"},
+    "settings/publish": {**unpublished("b"), "base": 0, "comment": "a", "count": 1, "changes": {}},
+    "settings/back": {**unpublished("f"), "to": 1, "base": 0},
+    "settings/again": {**unpublished("f"), "release": 1},
+    "settings/undo": {**unpublished("f"), "release": 2, "to": 1},
     "settings/create-preview": {"app": "sent", "env": "c", "kind": "environment", **UPLOAD},
-    "settings/create": {"app": "created", "env": "a", "comment": "a", **TYPED},
+    "settings/create": {
+        "app": "created",
+        "env": "a",
+        "comment": "a",
+        **TYPED,
+        **unpublished("a", "created"),
+    },
     "settings/import-preview": {"thing": "sent/b", "mode": "merge", **TYPED},
-    "settings/import": {"thing": "sent/d", "base": 0, "canaries": [1], **UPLOAD},
+    "settings/import": {**unpublished("d"), "base": 0, **UPLOAD},
     "settings/copy-preview": {"thing": "sent/e", "source": "b"},
-    "settings/copy": {"thing": "sent/e", "source": "b", "release": 1, "base": 0, "comment": "a"},
+    "settings/copy": {**unpublished("e"), "source": "b", "release": 1, "base": 0, "comment": "a"},
 }
 PAGES = [
     f"{name}/{read}".rstrip("/") for name, screen in SCREENS.items() for read in ("", *screen.reads)

@@ -40,9 +40,15 @@ def test_creating_never_replaces_a_release_or_a_canary(served, etcd):
 
 def test_the_model_is_enforced_without_a_preview(served, etcd):
     etcd.releases("pool", env="staging").publish({"size": 500})
-    target = {"thing": "pool/prod", "base": 0}
+    target = {
+        "thing": "pool/prod",
+        "base": 0,
+        "based_on": etcd.releases("pool", env="prod").state().token,
+    }
     for rejected in (
-        post(served, "create", kind="environment", app="pool", env="prod", text="size: 500"),
+        post(
+            served, "create", kind="environment", app="pool", env="prod", text="size: 500", **target
+        ),
         post(served, "import", text="size: 500", **target),
         post(served, "copy", source="staging", release=1, **target),
     ):
@@ -66,10 +72,11 @@ def test_a_merge_that_outgrows_a_release_is_reported_in_the_preview(served, etcd
 
 
 def test_etcd_permissions_apply():
+    tokens = {}
     with LocalMember() as member:
         with Client(member.endpoint) as etcd:
             for env in ("default", "dev", "prod", "staging"):
-                etcd.releases("shop", env=env).publish({env: 1})
+                tokens[env] = etcd.releases("shop", env=env).publish({env: 1}).token
             for name in ("root", "ann", "bob"):
                 etcd.auth.add_user(name, "secret")
                 etcd.auth.add_role(name)
@@ -99,8 +106,10 @@ def test_etcd_permissions_apply():
             assert served.ask("api/settings/export?thing=shop/dev&release=1")[0] == 403
 
             to_prod = {"thing": "shop/prod", "source": "staging", "release": 1, "base": 1}
+            to_prod["based_on"] = tokens["prod"]
             problem = post(served, "copy-preview", **to_prod)["problem"]
             assert problem == ["manage.no-write", "settings/shop/prod/"]
             assert post(served, "copy", **to_prod)["trouble"]["kind"] == "denied"
             to_staging = to_prod | {"thing": "shop/staging", "source": "prod"}
+            to_staging["based_on"] = tokens["staging"]
             assert post(served, "copy", **to_staging)["said"][:2] == ["manage.published", 2]

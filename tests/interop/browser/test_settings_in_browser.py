@@ -56,7 +56,7 @@ def report(etcd, app, numbers, release, error=""):
     """Store the reports of simulated instances."""
     for n in numbers:
         fields = {"instance": f"{app}-{n}", "releases": {f"{app}/prod": release}}
-        fields |= {"source": "etcd", "trouble": error}
+        fields |= {"source": "etcd", "trouble": error, "layers": [f"{app}/prod"]}
         etcd.put(f"settings/{app}/prod/instances/{n}", json.dumps(fields))
 
 
@@ -111,6 +111,44 @@ def test_concurrent_edits_are_merged(open_page, etcd):
     expect(page.get_by_role("heading", name="pair uses release 3.")).to_be_visible()
     assert releases.current().values == {"size": 2, "name": "b", "rate": 1.0}
     assert isinstance(releases.current().values["rate"], float)
+
+
+def test_a_draft_does_not_end_a_new_canary_unseen(open_page, etcd):
+    releases = etcd.releases("unseen", env="prod")
+    releases.publish({"size": 1})
+    for n in range(3):
+        fields = {"instance": "host", "releases": {"unseen/prod": 1}, "source": "etcd"}
+        etcd.put(f"settings/unseen/prod/instances/{n}", json.dumps(fields | {"trouble": ""}))
+    page = open_page("settings/unseen/prod")
+    button(page, "Edit settings").click()
+    page.get_by_label("size", exact=True).fill("3")
+    page.get_by_label("Comment").fill("Mine")
+    publish = button(page, "Publish to all 3")
+    expect(publish).to_be_enabled()
+    expect(page.get_by_text("so it would run on all 3")).to_be_visible()
+    expect(button(page, "Start canary")).to_be_disabled()
+
+    releases.start_trial({"size": 2})
+    expect(page.get_by_text("Canary 2 started while you were editing.")).to_be_visible()
+    expect(publish).to_be_disabled()
+    button(page, "Continue anyway").click()
+    publish.click()
+    expect(page.get_by_text("canary, ended by release 3")).to_be_visible()
+
+
+def test_rejected_and_aborted_canaries_are_shown_as_such(open_page, etcd):
+    releases = etcd.releases("rejected", env="prod")
+    releases.publish({"size": 1})
+    releases.end_trial(releases.start_trial({"size": 2}).number, author="ann")
+    releases.start_trial({"size": "2O"})
+    report(etcd, "rejected", [0], 1, "size: not an integer")
+    page = open_page("settings/rejected/prod")
+    expect(page.get_by_role("heading", level=1)).to_contain_text("rejected by its only instance")
+    expect(page.get_by_text("canary, rolled back by ann")).to_be_visible()
+    expect(button(page, "Promote")).to_be_disabled()
+    page.get_by_label("Allow promoting release 3").check()
+    button(page, "Promote").click()
+    expect(page.get_by_role("heading", level=1)).to_contain_text("uses release 3.")
 
 
 def test_a_canary_is_widened_promoted_and_rolled_back(open_page, etcd):
@@ -268,6 +306,7 @@ def test_a_secret_field_of_the_model_is_masked_in_validation_errors(open_page, e
     page.get_by_label("Pin", exact=True).fill("open sesame")
     expect(page.locator(".is-bad")).to_contain_text(f"'{DOTS}' contains a space")
     draft = {"thing": "vault/prod", "base": 1, "comment": "x", "changes": {"pin": ["text", "a b"]}}
+    draft["based_on"] = etcd.releases("vault", env="prod").state().token
     _, rejection = served.ask("api/settings/publish", draft)
     assert f"'{DOTS}' contains a space" in rejection["cannot"][1]
     (mark,) = served.ask("api/settings?thing=vault/prod")[1]["view"]["timeline"]["marks"]

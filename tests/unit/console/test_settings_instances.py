@@ -2,18 +2,21 @@
 
 import asyncio
 import json
+from dataclasses import replace
 
 import pytest
 
 from etcd_pinwheel.client.recipes.configuration.masking import DOTS
+from etcd_pinwheel.client.recipes.configuration.reach import Reach
 from etcd_pinwheel.client.recipes.configuration.release import Canary, Layer, Pointer
+from etcd_pinwheel.client.recipes.configuration.reports import Report
 from etcd_pinwheel.client.results import KeyValue
 from etcd_pinwheel.console.screens.settings.instance_list import MAX_ROWS, instance_list
 from etcd_pinwheel.console.screens.settings.instances import (
-    canary_size,
     groups,
     inherits_of,
     percent_for,
+    possible_sizes,
     problems,
     title,
 )
@@ -23,7 +26,6 @@ from etcd_pinwheel.console.sources.applications import (
     ALL_SETTINGS,
     MAX_LAYERS,
     Active,
-    Report,
     SettingsKeys,
     read_settings_keys,
 )
@@ -36,7 +38,7 @@ SHOP = Layer("shop", "prod")
 def instance(name, release=None, *, source="etcd", trouble="", labels=None, layer=SHOP, **others):
     releases = {f"{app}/prod": number for app, number in others.items()}
     own = {} if release is None else {"shop/prod": release}
-    return Report(name, releases | own, source, trouble, layer, labels)
+    return Report(name, releases | own, source, trouble, labels, layer=layer)
 
 
 def test_canaries_come_first_in_the_release_bar():
@@ -57,17 +59,26 @@ def test_the_bar_of_a_large_fleet_has_no_names():
     assert (group.count, list(group.names)) == (1000, [])
 
 
+def size_at(percent, reports):
+    return sum(Canary(7, {}, percent).includes(each.instance, {}) for each in reports)
+
+
 @pytest.mark.parametrize("count", [1, 12, 300])
 def test_a_canary_has_the_requested_size(count):
     reports = [instance(f"shop-{n}") for n in range(count)]
     for wanted in {1, count // 3 + 1, count}:
         percent = percent_for(7, reports, wanted)
-        assert canary_size(Canary(7, {}, percent), reports, SHOP) == wanted
+        assert size_at(percent, reports) == wanted
+    assert possible_sizes(7, reports) is None
 
 
 def test_instances_with_the_same_name_join_a_canary_together():
-    reports = [instance("host"), instance("host"), instance("host")]
-    assert canary_size(Canary(7, {}, percent_for(7, reports, 1)), reports, SHOP) == 3
+    reports = [instance(name) for name in "aaabbc"]
+    sizes = possible_sizes(7, reports)
+    assert (len(sizes), sizes[-1]) == (3, 6)
+    for wanted in range(1, 7):
+        expected = next(size for size in sizes if size >= wanted)
+        assert size_at(percent_for(7, reports, wanted), reports) == expected
 
 
 @pytest.mark.parametrize(
@@ -77,7 +88,6 @@ def test_instances_with_the_same_name_join_a_canary_together():
         ([instance("a", 2), instance("b", 2)], Pointer(2, 2), say("settings.all-run", 2)),
         ([instance("a", 2), instance("b", 1)], Pointer(2, 2), say("settings.to-take", 1, 2)),
         ([instance("a", 2), instance("b", 1, trouble="bad")], Pointer(2, 2), []),
-        ([instance("a", 3)], Pointer(2, 3, (Canary(3, {}, 100),)), say("settings.tried", 3, 1, 1)),
     ],
 )
 def test_the_title_reports_the_state_of_the_rollout(reports, pointer, second):
@@ -85,6 +95,24 @@ def test_the_title_reports_the_state_of_the_rollout(reports, pointer, second):
         say("settings.uses", "shop", "", 2),
         second,
     ]
+
+
+@pytest.mark.parametrize(
+    ("reach", "second"),
+    [
+        (Reach(1, 3), say("settings.tried", 3, 1, 3, False)),
+        (Reach(1, 3, "no permission"), say("settings.tried", 3, 1, 3, True)),
+        (Reach(2, 3, rejected_by=("a",)), say("settings.rejected", 3, 1, 2)),
+    ],
+)
+def test_the_title_reports_the_state_of_a_canary(reach, second):
+    assert title(SHOP, "", Active(Pointer(2, 3, (Canary(3, {}, 50),))), [], reach)[1] == second
+
+
+def test_a_failed_callback_is_not_shown_as_a_rejection():
+    failing = replace(instance("a", 2, trouble="resize raised"), rejected={})
+    assert problems([failing]) == [say("settings.failing", ["a"], 1, "resize raised")]
+    assert listed([failing]).rows[0].state == "failing"
 
 
 def test_without_a_release_the_title_says_what_instances_use():
@@ -180,7 +208,7 @@ def test_the_list_of_a_large_fleet_is_bounded():
     ],
 )
 def test_labels_are_read_from_the_report(stored, labels):
-    parsed = Report.parse(SHOP, json.dumps(report("a", shop=2) | stored).encode())
+    parsed = Report.from_json(json.dumps(report("a", shop=2) | stored).encode(), layer=SHOP)
     assert listed([parsed]).rows[0].labels == labels
 
 

@@ -12,7 +12,7 @@ const ignoreRepeat = (event) => event.detail > 1 && event.stopPropagation();
 
 /** The first canary starts the release bar, so the user can drag its edge across more instances. */
 export function Canary({ canary, view, isFirst, canWrite }) {
-  const { release, labels, percent } = canary;
+  const { release, labels, percent, rejected, sizes } = canary;
   const total = view.count;
   const [count, setCount] = useState(canary.count);
   useLayoutEffect(() => setCount(canary.count), [canary.count]);
@@ -21,10 +21,12 @@ export function Canary({ canary, view, isFirst, canWrite }) {
     .join(', ');
   const hasHandle = canWrite && isFirst && !selector && total > 1;
   const isWidening = hasHandle && count > canary.count;
-  const run = (name, fields = {}) => perform('settings', name, { thing: view.thing, release, ...fields });
-  const promote = () => run('promote', { base: view.release });
+  const [isForced, setForced] = useState(false);
+  const run = (name, fields = {}) =>
+    perform('settings', name, { thing: view.thing, based_on: view.token, release, ...fields });
+  const promote = () => run('promote', { force: Number(isForced) });
   return html`<div class="canary" onClickCapture=${ignoreRepeat}>
-    ${hasHandle && html`<${Handle} release=${release} from=${canary.count} to=${count} total=${total} set=${setCount} />`}
+    ${hasHandle && html`<${Handle} release=${release} from=${canary.count} to=${count} total=${total} sizes=${sizes} set=${setCount} />`}
     <div class="bar wrap">
       ${
         isWidening
@@ -46,14 +48,26 @@ export function Canary({ canary, view, isFirst, canWrite }) {
       ${
         canWrite &&
         (!isWidening || count === total) &&
-        html`<button class=${isWidening ? 'main' : ''} onClick=${promote}>${t('settings.promote', total)}</button>`
+        html`<button class=${isWidening ? 'main' : ''} disabled=${rejected > 0 && !isForced} onClick=${promote}>${t('settings.promote', total)}</button>`
       }
-    </div></div>`;
+    </div>
+    ${
+      canWrite &&
+      rejected > 0 &&
+      html`<label class="force"><input type="checkbox" checked=${isForced} onChange=${() => setForced(!isForced)} />
+        ${t('settings.force', release, rejected)}</label>`
+    }</div>`;
 }
 
-function Handle({ release, from, to, total, set }) {
+/** Return the next possible size from `size`, in the direction of the move. Instances of one name join together. */
+function snap(size, previous, sizes) {
+  if (!sizes) return size;
+  return (size > previous ? sizes.find((each) => each >= size) : sizes.findLast((each) => each <= size)) ?? 0;
+}
+
+function Handle({ release, from, to, total, sizes, set }) {
   const drag = (event) => {
-    const wanted = Math.max(from, Number(event.target.value));
+    const wanted = Math.max(from, snap(Number(event.target.value), to, sizes));
     event.target.value = String(wanted);
     set(wanted);
   };

@@ -1,6 +1,7 @@
 // A draft has the number of its `base` release, a `comment`, and `changes`. The changes map each path to the
 // `[kind, text]` of its new value, or to null to remove the setting. A draft that started as a rollback also has
-// `rollback`: the target release `to`, and the `changes` that lead to it.
+// `rollback`: the target release `to`, and the `changes` that lead to it. `canaries` has the numbers of the canaries
+// that the user knows about.
 
 /** Return a value in the form that the API expects. */
 export const fieldsOf = (value) => (value ? [value.kind, value.text] : null);

@@ -21,15 +21,26 @@ export function Releases({ view, selected, select, showInstances, republish }) {
     ${view.earlier > 0 && html`<p class="quiet">${t('settings.earlier', view.earlier)}</p>`}</section>`;
 }
 
+/** Return whether a release is active or a canary, or what became of its canary. */
+function stateOf(number, { release: active, trials, outcomes }) {
+  if (number === active) return t('settings.active');
+  const canary = trials.find((each) => each.release === number);
+  if (canary) return canary.rejected ? t('settings.rejected-canary', canary.rejected) : t('settings.canary');
+  const [kind, author, by] = outcomes[number] ?? [];
+  if (kind === 'aborted') return t('settings.aborted-canary', author);
+  if (kind === 'promoted') return t('settings.promoted-canary', author);
+  return kind && t('settings.ended-canary', by);
+}
+
 function Release({ release, view, isSelected, toggle, showInstances, republish }) {
   const { number, author, comment, seconds, revision, trouble } = release;
-  const isCanary = view.trials.some((each) => each.release === number);
-  const state = number === view.release ? t('settings.active') : isCanary && t('settings.canary');
+  const state = stateOf(number, view);
   const time = clock(seconds === null ? { revision } : { time: seconds * 1000 });
   const masked = maskedForm(comment, view.masked);
   const title = masked ?? (comment || t(trouble ? 'settings.unreadable' : 'settings.no-comment'));
   const count = view.groups.find((group) => group.release === number)?.count ?? 0;
-  const canRollBack = republish && number < view.present && !trouble;
+  const wasOnlyCanary = ['aborted', 'ended'].includes(view.outcomes[number]?.[0]);
+  const canRollBack = republish && number < view.present && !trouble && !wasOnlyCanary;
   return html`<li><button class="release" aria-pressed=${isSelected} onClick=${toggle}><${Tag} release=${number} />
       <span><b><${Plain} text=${title} /></b><small><${Plain} text=${[author, time, state].filter(Boolean).join(' · ')} /></small></span></button>
     <p class="release-actions">

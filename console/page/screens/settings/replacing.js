@@ -36,8 +36,8 @@ export function PublishDialog({
   const publish = async () => {
     if (!isReady) return;
     setSending(true);
-    const { base, canaries, release } = result;
-    const sent = { ...fields, base, canaries, release, comment: comment.trim() || defaultComment };
+    const { base, based_on, release } = result;
+    const sent = { ...fields, base, based_on, release, comment: comment.trim() || defaultComment };
     if (await perform('settings', action, sent)) {
       close();
       done();

@@ -40,22 +40,25 @@ export function usePreview(thing, draft, active) {
 }
 
 export function Review({ view, draft, setDraft, preview, isCurrent, canWrite }) {
-  const { thing, count: total, trials: canaries } = view;
+  const { thing, token: based_on, count: total } = view;
+  const canaries = view.trials.map((each) => each.release);
+  // The page may show a new canary only an instant before the click, so the user must acknowledge it
+  const unseen = canaries.filter((each) => !draft.canaries?.includes(each));
   const { changes, count, remarks, labels, stops, newer } = preview ?? EMPTY_PREVIEW;
   const [isSending, setSending] = useState(false);
   const latest = useRef();
   latest.current = draft.changes;
 
   const to = rollbackTarget(draft);
-  const blocker = blockerOf({ canWrite, stops, newer, draft });
+  const blocker = blockerOf({ canWrite, stops, newer, unseen, draft });
   const isReady = isCurrent && !isSending && count > 0 && !blocker;
   /** Publish to `canarySize` instances, or to all of them if it is 0. */
   const publish = async (canarySize) => {
     setSending(true);
     const { base, changes: sent, comment } = draft;
     const isDone = await (to && !canarySize
-      ? perform('settings', 'back', { thing, base, to, comment })
-      : perform('settings', 'publish', { thing, base, changes: sent, comment, count: canarySize }));
+      ? perform('settings', 'back', { thing, base, based_on, to, comment })
+      : perform('settings', 'publish', { thing, base, based_on, changes: sent, comment, count: canarySize }));
     setSending(false);
     if (isDone && latest.current === sent) setDraft(null); // otherwise the user has kept typing
   };
@@ -67,6 +70,7 @@ export function Review({ view, draft, setDraft, preview, isCurrent, canWrite }) 
   const rebase = () => setDraft({ ...draft, base: newer.release, rollback: null });
   return html`<section class="review"><h2>${to ? t('settings.roll-back-to', to) : t('settings.review')}</h2>
     ${newer && html`<${Conflict} newer=${newer} rebase=${rebase} />`}
+    ${unseen.length > 0 && html`<${NewCanaries} numbers=${unseen} accept=${() => setDraft({ ...draft, canaries })} />`}
     ${
       count
         ? html`<ul class="diff">${changes.map((each) => html`<${Change} key=${each.path} change=${each} />`)}</ul>`
@@ -79,33 +83,41 @@ export function Review({ view, draft, setDraft, preview, isCurrent, canWrite }) 
         (remark) => html`<p class=${remark.stops ? 'is-bad' : 'is-warn'}>
       ${remark.path && html`<b><${Plain} text=${labels[remark.path] || remark.path} />:</b> `}${tell(remark.text)}</p>`,
       )}
-    ${canaries.length > 0 && html`<p class="quiet">${t('settings.ends-canaries', canaries.map((each) => each.release).join(', '))}</p>`}
+    ${canaries.length > 0 && html`<p class="quiet">${t('settings.ends-canaries', canaries.join(', '))}</p>`}
     <label class="comment">${t('settings.comment')}<textarea rows="2" value=${draft.comment} placeholder=${t('settings.comment-hint')}
       onInput=${(event) => setDraft({ ...draft, comment: event.target.value })}></textarea></label>
     <p class="publish-target"><${Plain} text=${t('settings.target', thing.split('/')[1])} /></p>
     <div class="buttons"><button class="main" disabled=${!isReady} onClick=${() => publish(0)}>${t(to ? 'settings.roll-back-all' : 'settings.publish', total)}</button>
       <button onClick=${discard}>${t('cancel')}</button></div>
-    ${!canaries.length && total >= MIN_CANARY_FLEET && html`<${StartCanary} total=${total} isReady=${isReady} start=${publish} />`}
+    ${!canaries.length && total >= MIN_CANARY_FLEET && html`<${StartCanary} total=${total} sizes=${view.canary_sizes} isReady=${isReady} start=${publish} />`}
     ${count > 0 && blocker && html`<p class="quiet" role="status">${t(blocker, stops)}</p>`}
   </section>`;
 }
 
 /** Return the text key of the reason why a draft cannot be published yet, or '' if it can. */
-function blockerOf({ canWrite, stops, newer, draft }) {
+function blockerOf({ canWrite, stops, newer, unseen, draft }) {
   if (!canWrite) return 'settings.offline';
   if (newer) return 'settings.review-newer';
+  if (unseen.length) return 'settings.review-canary';
   if (stops) return 'settings.fix-errors';
   return draft.comment.trim() ? '' : 'settings.say-why';
 }
 
-function StartCanary({ total, isReady, start }) {
+/** `sizes` lists the possible numbers of instances, if some instances share a name. */
+function StartCanary({ total, sizes, isReady, start }) {
   const [text, setText] = useState(String(Math.max(1, Math.round(total * DEFAULT_CANARY_SHARE))));
-  const size = Number(text);
-  const isValid = Number.isInteger(size) && size > 0 && size < total;
-  return html`<p class="start-canary"><button disabled=${!isReady || !isValid} onClick=${() => start(size)}>${t('settings.start-canary')}</button>
+  const wanted = Number(text);
+  const isValid = Number.isInteger(wanted) && wanted > 0 && wanted < total;
+  const size = sizes?.find((each) => each >= wanted) ?? wanted;
+  return html`<p class="start-canary"><button disabled=${!isReady || !isValid || size === total} onClick=${() => start(size)}>${t('settings.start-canary')}</button>
     ${t('settings.before-size')}<input type="number" min="1" max=${total - 1} value=${text} aria-label=${t('settings.canary-instances')}
-      aria-invalid=${isValid ? undefined : 'true'} onInput=${(event) => setText(event.target.value)} />${t('settings.after-size', total)}</p>`;
+      aria-invalid=${isValid ? undefined : 'true'} onInput=${(event) => setText(event.target.value)} />${t('settings.after-size', total)}</p>
+    ${isValid && size !== wanted && html`<p class="is-warn" role="status">${t('settings.shared-names', size, total)}</p>`}`;
 }
+
+const NewCanaries = ({ numbers, accept }) => html`<div class="stuck" role="status">
+  <p><b>${t('settings.new-canary', numbers.join(', '))}</b></p>
+  <button onClick=${accept}>${t('settings.accept-canary')}</button></div>`;
 
 /** The changes of a release that another user published in the meantime, and the button that rebases the draft. */
 function Conflict({ newer: { release, author, trouble, changes, both }, rebase }) {

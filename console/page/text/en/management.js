@@ -77,7 +77,6 @@ export default {
   'manage.no-model': 'Not validated: the console has no model for this application.',
   'manage.invalid': (n) => `Fix ${many(n, 'validation error')} before publishing.`,
   'manage.ends-canaries': (releases, n) => `Publishing ends ${canary(releases, n)}.`,
-  'manage.new-canary': (n) => `Nothing was published: canary release ${n} started after the preview. Review it again.`,
   'manage.comment': 'Comment',
   'manage.publish': 'Publish',
   'manage.published': (n, app, env) => `Published release ${n} of ${app}/${env}.`,

@@ -2,6 +2,11 @@ import { many, number } from './words.js';
 
 const scope = (app, env) => (!env ? app : `${app} in ${env === 'default' ? 'the default environment' : env}`);
 const instances = (n) => many(n, 'instance');
+/** A canary's share of the instances. `isUnknown` means that there may be more than the console can count. */
+const share = (count, total, isUnknown) =>
+  isUnknown
+    ? `an unknown number of instances (${number(count)} of ${number(total)} known)`
+    : `${number(count)} of ${instances(total)}`;
 const types = {
   text: 'text',
   number: 'a number',
@@ -24,13 +29,16 @@ export default {
     !total
       ? ''
       : `${instances(total)} ${total === 1 ? 'uses' : 'use'} ${inheriting ? 'inherited settings' : 'defaults'}.`,
-  'settings.tried': (n, count, total) =>
-    total ? `Canary ${n} is on ${number(count)} of ${instances(total)}.` : `Release ${n} is a canary.`,
+  'settings.tried': (n, count, total, isUnknown) =>
+    total ? `Canary ${n} is on ${share(count, total, isUnknown)}.` : `Release ${n} is a canary.`,
+  'settings.rejected': (n, count, total) =>
+    `Canary ${n} was rejected by ${total === 1 ? 'its only instance' : `${number(count)} of its ${instances(total)}`}.`,
   'settings.to-take': (n, total) =>
     `${number(n)} of ${instances(total)} ${n === 1 ? 'has' : 'have'} not applied it yet.`,
   'settings.all-run': (total) =>
     !total ? 'No instance reports it.' : total === 1 ? '1 instance runs it.' : `All ${instances(total)} run it.`,
   'settings.kept': (who) => `${who} rejected the update.`,
+  'settings.failing': (who, n) => `${who} ${n === 1 ? 'reports' : 'report'} an error.`,
   'settings.copy': (who, n) => `${who} ${n === 1 ? 'runs from its cache file' : 'run from their cache files'}.`,
   'settings.defaults': (who, n) => `${who} ${n === 1 ? 'runs on its' : 'run on their'} defaults.`,
   'settings.and-more': (who, n) => `${who} and ${number(n)} more`,
@@ -68,6 +76,7 @@ export default {
   'settings.state-current': 'Up to date',
   'settings.state-pending': 'Update pending',
   'settings.state-rejected': 'Update rejected',
+  'settings.state-failing': 'Reports an error',
   'settings.state-cache': 'Running from its cache file',
   'settings.state-defaults': 'Running on defaults',
   'settings.no-release-short': 'None',
@@ -77,6 +86,10 @@ export default {
   'settings.releases': 'Releases',
   'settings.active': 'active',
   'settings.canary': 'canary',
+  'settings.rejected-canary': (n) => `canary, rejected by ${instances(n)}`,
+  'settings.aborted-canary': (author) => `canary, rolled back${author && ` by ${author}`}`,
+  'settings.promoted-canary': (author) => `canary, promoted${author && ` by ${author}`}`,
+  'settings.ended-canary': (n) => `canary, ended${n ? ` by release ${n}` : ''}`,
   'settings.no-comment': 'No comment',
   'settings.comment-of': (n) => `the comment of release ${n}`,
   'settings.earlier': (n) => `Release ${n} and earlier are not listed.`,
@@ -141,6 +154,12 @@ export default {
   'settings.fix-errors': (n) => `Fix ${many(n, 'error')} to publish.`,
   'settings.say-why': 'Add a comment to publish.',
   'settings.review-newer': 'Review the newer release first.',
+  'settings.review-canary': 'Review the new canary first.',
+  'settings.new-canary': (list) => `Canary ${list} started while you were editing. Publishing ends it.`,
+  'settings.accept-canary': 'Continue anyway',
+  'settings.shared-names': (n, total) =>
+    `Instances with the same name join a canary together, so it would run on ${n < total ? `${number(n)} of` : 'all'} ${number(total)}. ` +
+    'Give each process its own name with instance=.',
   'settings.conflict': (author, n) =>
     n
       ? `${author || 'Another user'} published release ${n} while you were editing.`
@@ -184,18 +203,23 @@ export default {
   'settings.widen': (n) => `Widen to ${number(n)}`,
   'settings.roll-back-canary': 'Roll back canary',
   'settings.promote': (n) => (n > 1 ? `Promote to all ${number(n)}` : 'Promote'),
+  'settings.force': (n, count) => `Allow promoting release ${n} although ${instances(count)} rejected it`,
 
   // Results of actions
   'settings.did-publish': (n, total) => `Published release ${n}${total ? ` to ${instances(total)}` : ''}.`,
-  'settings.did-try': (n, count) => `Started canary ${n} on ${instances(count)}.`,
+  'settings.did-try': (n, ...reach) => `Started canary ${n}. It selects ${share(...reach)}.`,
   'settings.did-back': (n, to) => `Rolled back to the values of release ${to}, as release ${n}.`,
-  'settings.did-widen': (n, percent, count) =>
-    `Canary ${n} now covers ${percent ? `${percent}% of the eligible instances` : instances(count)}.`,
+  'settings.did-widen': (n, ...reach) => `Canary ${n} now selects ${share(...reach)}.`,
   'settings.did-end': (n) => `Rolled back canary ${n}.`,
-  'settings.did-again': (n) => `Resumed canary ${n}.`,
+  'settings.did-again': (n, ...reach) => `Resumed canary ${n}. It selects ${share(...reach)}.`,
   'settings.did-promote': (n) => `Promoted release ${n} to all instances.`,
-  'settings.newer': (n, author) =>
-    `Nothing was published because ${author || 'another user'} just published release ${n}. Review it first.`,
+  'settings.changed': (n, author, canaries) =>
+    'Nothing was changed, because the releases have changed in the meantime.' +
+    (n ? ` Release ${n}${author && ` by ${author}`} is active.` : '') +
+    (canaries.length ? ` Canary ${canaries.join(', ')} is running.` : ''),
+  'settings.not-promoted': (n) => `Release ${n} was not promoted, because instances in its canary rejected it.`,
+  'settings.other-size': (wanted, count, total) =>
+    `Nothing was changed: the canary would select ${share(count, total)}, not ${number(wanted)}.`,
   'settings.refused': (error) => `Nothing was published: ${error}`,
   'settings.trial-over': (n) => `Release ${n} is no longer a canary.`,
 };

@@ -68,7 +68,6 @@ export default {
   'manage.no-model': '未校验：控制台没有该应用的配置模型。',
   'manage.invalid': (n) => `请先修正 ${n} 个校验错误再发布。`,
   'manage.ends-canaries': (releases) => `发布后将结束版本 ${releases} 的灰度。`,
-  'manage.new-canary': (n) => `未发布：版本 ${n} 在预览之后开始了灰度，请重新确认。`,
   'manage.comment': '发布说明',
   'manage.publish': '发布',
   'manage.published': (n, app, env) => `已发布 ${app}/${env} 的版本 ${n}。`,

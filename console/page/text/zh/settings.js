@@ -1,4 +1,6 @@
 const scope = (app, env) => (env ? `${app}（${env === 'default' ? '默认' : `${env} `}环境）` : `${app} `);
+const share = (count, total, isUnknown) =>
+  isUnknown ? `的实例数未知（已知 ${count}/${total} 个）` : ` ${count}/${total} 个实例`;
 const types = { text: '文本', number: '数字', switch: '布尔值', list: '列表', section: '配置组', none: '空值' };
 
 export default {
@@ -11,10 +13,13 @@ export default {
   'settings.unknown-env': (env, others) => `请检查环境名称“${env}”是否正确。该应用已发布的环境：${others}。`,
   'settings.without': (total, inheriting) =>
     total ? `${total} 个实例使用${inheriting ? '继承的配置' : '默认值'}。` : '',
-  'settings.tried': (n, count, total) => `版本 ${n} 灰度中${total ? `，覆盖 ${count}/${total} 个实例` : ''}。`,
+  'settings.tried': (n, count, total, isUnknown) =>
+    `版本 ${n} 灰度中${total ? `，覆盖${share(count, total, isUnknown)}` : ''}。`,
+  'settings.rejected': (n, count, total) => `灰度版本 ${n} 被 ${count}/${total} 个灰度实例拒绝。`,
   'settings.to-take': (n, total) => `${total} 个实例中还有 ${n} 个尚未更新。`,
   'settings.all-run': (total) => (total ? `${total > 1 ? '全部 ' : ''}${total} 个实例已生效。` : '暂无实例上报。'),
   'settings.kept': (who) => `${who} 拒绝了更新。`,
+  'settings.failing': (who) => `${who} 上报了错误。`,
   'settings.copy': (who) => `${who} 正在使用本地缓存文件。`,
   'settings.defaults': (who) => `${who} 正在使用默认值。`,
   'settings.and-more': (who, n) => `${who} 及另外 ${n} 个实例`,
@@ -52,6 +57,7 @@ export default {
   'settings.state-current': '已生效',
   'settings.state-pending': '等待更新',
   'settings.state-rejected': '拒绝更新',
+  'settings.state-failing': '上报了错误',
   'settings.state-cache': '使用本地缓存文件',
   'settings.state-defaults': '使用默认值',
   'settings.no-release-short': '无',
@@ -61,6 +67,10 @@ export default {
   'settings.releases': '发布历史',
   'settings.active': '生效中',
   'settings.canary': '灰度中',
+  'settings.rejected-canary': (n) => `灰度中，被 ${n} 个实例拒绝`,
+  'settings.aborted-canary': (author) => `灰度已${author && `由 ${author} `}回滚`,
+  'settings.promoted-canary': (author) => `灰度已${author && `由 ${author} `}全量发布`,
+  'settings.ended-canary': (n) => `灰度已${n ? `被版本 ${n} ` : ''}结束`,
   'settings.no-comment': '无发布说明',
   'settings.comment-of': (n) => `版本 ${n} 的发布说明`,
   'settings.earlier': (n) => `版本 ${n} 及更早的版本未列出。`,
@@ -125,6 +135,11 @@ export default {
   'settings.fix-errors': (n) => `请先修正 ${n} 处错误。`,
   'settings.say-why': '请先填写发布说明。',
   'settings.review-newer': '请先查看新发布的版本。',
+  'settings.review-canary': '请先查看新的灰度。',
+  'settings.new-canary': (list) => `版本 ${list} 在你编辑期间开始了灰度，发布将结束该灰度。`,
+  'settings.accept-canary': '仍然继续',
+  'settings.shared-names': (n, total) =>
+    `同名实例会一起加入灰度，因此将覆盖 ${n}/${total} 个实例。请用 instance= 为每个进程指定不同的名称。`,
   'settings.conflict': (author, n) =>
     n ? `在您编辑期间，${author ? `${author} ` : '其他用户'}发布了版本 ${n}。` : '您正在编辑的版本已不存在。',
   'settings.changed-by-both': '您也修改了此配置项，将以您的值为准。',
@@ -165,17 +180,23 @@ export default {
   'settings.widen': (n) => `扩大到 ${n} 个实例`,
   'settings.roll-back-canary': '回滚灰度',
   'settings.promote': (n) => (n > 1 ? `全量发布（${n} 个实例）` : '全量发布'),
+  'settings.force': (n, count) => `即使有 ${count} 个实例拒绝，也允许全量发布版本 ${n}`,
 
   // Results of actions
   'settings.did-publish': (n, total) => `已发布版本 ${n}${total ? `，共 ${total} 个实例` : ''}。`,
-  'settings.did-try': (n, count) => `版本 ${n} 已灰度发布到 ${count} 个实例。`,
+  'settings.did-try': (n, ...reach) => `版本 ${n} 已开始灰度，覆盖${share(...reach)}。`,
   'settings.did-back': (n, to) => `已回滚到版本 ${to} 的配置，新版本为 ${n}。`,
-  'settings.did-widen': (n, percent, count) =>
-    `版本 ${n} 的灰度范围已调整为 ${percent ? `${percent}% 的匹配实例` : `${count} 个实例`}。`,
+  'settings.did-widen': (n, ...reach) => `版本 ${n} 的灰度范围已调整，覆盖${share(...reach)}。`,
   'settings.did-end': (n) => `已回滚版本 ${n} 的灰度。`,
-  'settings.did-again': (n) => `已恢复版本 ${n} 的灰度。`,
+  'settings.did-again': (n, ...reach) => `已恢复版本 ${n} 的灰度，覆盖${share(...reach)}。`,
   'settings.did-promote': (n) => `版本 ${n} 已全量发布。`,
-  'settings.newer': (n, author) => `未发布：${author ? `${author} ` : '其他用户'}刚刚发布了版本 ${n}，请先查看。`,
+  'settings.changed': (n, author, canaries) =>
+    '未做任何更改：发布状态在此期间已发生变化。' +
+    (n ? `当前生效版本 ${n}${author && `，由 ${author} 发布`}。` : '') +
+    (canaries.length ? `版本 ${canaries.join('、')} 灰度中。` : ''),
+  'settings.not-promoted': (n) => `未全量发布：灰度实例拒绝了版本 ${n}。`,
+  'settings.other-size': (wanted, count, total) =>
+    `未做任何更改：灰度将覆盖${share(count, total)}，而不是 ${wanted} 个。`,
   'settings.refused': (error) => `未发布：${error}`,
   'settings.trial-over': (n) => `版本 ${n} 已不在灰度中。`,
 };
