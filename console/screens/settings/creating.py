@@ -26,19 +26,21 @@ MAX_NAME_LENGTH: Final = 100
 async def preview(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
     """Review the first release of ``app`` in ``env``."""
     layer = await _new_layer(context, fields)
-    values, warnings = await _first_values(fields)
+    values, warnings = await _first_values(context, layer, fields)
     return {"warnings": warnings, **await review(context, layer, Pointer(), values)}
 
 
 async def create(writer: Writer, fields: Fields) -> ActionResult:
     """Publish the first release of ``app`` in ``env``."""
     layer = await _new_layer(writer.context, fields)
-    values, _ = await _first_values(fields)
+    values, _ = await _first_values(writer.context, layer, fields)
     return await publish_reviewed(writer, layer, values, fields, base=0)
 
 
-async def _first_values(fields: Fields) -> tuple[Mapping[str, Any], Sequence[str]]:
-    upload = Upload.of(fields)
+async def _first_values(
+    context: ViewContext, layer: Layer, fields: Fields
+) -> tuple[Mapping[str, Any], Sequence[str]]:
+    upload = Upload.of(fields, context.models.get(layer.app))
     return ({}, ()) if upload.is_blank else await in_worker(upload.parse)
 
 

@@ -133,15 +133,18 @@ def test_a_spring_file_from_windows_is_imported_and_undone(open_page, etcd, axe)
     choose_file(dialog, "application.yml", SPRING.encode("utf-16"))
     expect(preview(dialog)).to_contain_text("the file has the profiles prod. Under “Profiles”")
     dialog.get_by_label("Profiles").fill("prod")
+    expect(preview(dialog)).to_contain_text("ine 5 has on, which is a string in YAML 1.2")
+    choose_file(dialog, "application.yml", SPRING.replace("tls: on", "tls: true").encode("utf-16"))
+    expect(preview(dialog)).to_contain_text("the file has the profiles prod")
+    dialog.get_by_label("Profiles").fill("prod")
     expect(preview(dialog)).to_contain_text("Under “Dotted names”")
     dialog.get_by_label("Dotted names").select_option("Nest")
     expect(preview(dialog)).to_contain_text("3 changes from the active release (1).")
-    expect(preview(dialog)).to_contain_text("line 5 has on, which is a string in YAML 1.2")
     assert "hunter2" not in page.content()
     assert axe(page) == []
     button(dialog, "Publish").click()
     expect(page.get_by_text("Published release 2 of spring/default.")).to_be_visible()
-    assert releases.current().values == {"db": {"size": 50}, "tls": "on"}
+    assert releases.current().values == {"db": {"size": 50}, "tls": True}
     assert releases.current().comment == "Imported from application.yml"
     button(page, "Undo").click()
     expect(page.get_by_role("heading", level=1)).to_contain_text("release 3")
