@@ -24,7 +24,7 @@ def test_an_instance_keeps_inherited_settings(etcd):
 def test_a_resolved_secret_is_not_published(etcd):
     etcd.releases("app", Pool).publish(Pool(password="secret://db"))
     releases = etcd.releases("app", Pool, env="prod")
-    with etcd.settings("app", Pool, env="prod", resolve=lambda _: "hunter2") as settings:
+    with etcd.settings("app", Pool, resolve=lambda _: "hunter2") as settings:
         changed = settings.current.model_copy(update={"size": 2})
     with pytest.raises(InvalidArgument, match="password holds a resolved secret") as caught:
         releases.publish(changed)

@@ -24,15 +24,16 @@ from .fingerprints import HEAD_LENGTH, Fingerprints
 from .paths import ABSENT, Steps, path_text, value_at
 from .values import SECRET, is_reference
 lazy from .model_paths import routes
+lazy from .secret_names import name_of
 
 _ORDINARY: Final = re.compile(rf"(?s).{{,{HEAD_LENGTH - 1}}}|[a-z]{{,9}}")
 """A very short text, or a lowercase word such as ``postgres`` or ``localhost``."""
-_PASSWORD: Final = r"(?:pass(?:word|wd|phrase)?|pwd|secret|token)"
-_PASSWORD_NAME: Final = re.compile(rf"(?i){_PASSWORD}$")
 _PASSWORD_IN_TEXT: Final = re.compile(
-    rf""":([^\s:/@]+)@|(?i:{_PASSWORD})["']? ?[=:] ?["']?([^\s"',;&}}]+)"""
+    r":([^\s:/@]+)@"
+    r"|(?i:pass(?:word|wd|phrase)?|pwd|secret|token)[\"']? ?[=:] ?[\"']?([^\s\"',;&}]+)"
 )
-"""The password in ``user:password@host``, or in an assignment such as ``password=...``."""
+"""The password in ``user:password@host``, or in an assignment such as ``password=...``. The spans
+of ``masking`` do not serve here, because they include the text around a password when in doubt."""
 _MASK: Final = "*" * 10
 """The JSON form of pydantic's secret types."""
 _JSON_ESCAPES: Final = re.compile(r'(?:\\(?:u[0-9a-fA-F]{4}|["\\/bfnrt]))+')
@@ -51,7 +52,7 @@ class ResolvedSecrets:
     def __bool__(self) -> bool:
         return bool(self._texts)
 
-    def record(self, values: Mapping[str, Any], secrets: Mapping[str, Any], _: Any = None) -> None:
+    def record(self, values: Mapping[str, Any], secrets: Mapping[str, Any]) -> None:
         """Record the secrets, given by name, that the references in ``values`` resolve to."""
         for steps, secret in _resolved_leaves(values, secrets):
             self._add(steps, secret)
@@ -156,7 +157,7 @@ class ResolvedSecrets:
         """Return whether a setting equals a secret, in a place where that is no coincidence."""
         if text not in self._texts or not names:
             return False
-        return (_place(names), text) in self._places or bool(_PASSWORD_NAME.search(names[-1]))
+        return (_place(names), text) in self._places or name_of(names[-1]).hides(text)
 
     def _is_in_text(self, text: str, search: Callable[[str], bool]) -> bool:
         for reading in _readings(text):
@@ -172,11 +173,6 @@ class ResolvedSecrets:
 
 RESOLVED: Final = ResolvedSecrets()
 """One for the process, because an application may read and publish through different clients."""
-
-
-def private_copy(secret: Any) -> Any:
-    """Return the secret."""
-    return secret
 
 
 def reference_paths(values: Mapping[str, Any]) -> list[Steps]:

@@ -23,7 +23,7 @@ from pydantic_settings import BaseSettings
 
 from etcd_pinwheel import SettingsError, load_settings
 from etcd_pinwheel.client.integrations import pydantic_settings as integration
-from etcd_pinwheel.client.recipes.configuration.model import StoredModel, checker
+from etcd_pinwheel.client.recipes.configuration.model import LiveModel, StoredModel
 
 pytestmark = pytest.mark.release_independent
 CASES = int(os.environ.get("CASES", 1000 if os.environ.get("THOROUGH") else 200))
@@ -160,7 +160,7 @@ def read(request, through_source):
     """Return a function that reads a release as the source does, or as ``settings()`` does."""
     if request.param == "source":
         return lambda model, release: dict(through_source(model, release))
-    return lambda model, release: dict(checker(model)(release))
+    return lambda model, release: dict(LiveModel(model).load(release))
 
 
 def outcome(build, *args, **kwargs):
@@ -178,7 +178,7 @@ def test_a_release_is_read_like_its_file(through_source, tmp_path):
         expected, release = outcome(model, _env_file=file), load_settings(file)
         case = f"seed {seed}: {variables} for {model.model_fields} with {model.model_config}"
         assert outcome(through_source, model, release) == expected, case
-        assert outcome(checker(model), release) == expected, case
+        assert outcome(LiveModel(model).load, release) == expected, case
         valid += expected != "invalid"
     assert valid > CASES / 3
 
@@ -204,7 +204,7 @@ def test_a_release_with_typed_values_is_passed_unchanged(through_source):
         release |= {"count": 1, **rng.choice([{}, {"other": {"a": ""}}, {"other": ""}])}
         expected = outcome(model, **release)
         assert outcome(through_source, model, release) == expected, f"seed {seed}"
-        assert outcome(checker(model), release) == expected, f"seed {seed}"
+        assert outcome(LiveModel(model).load, release) == expected, f"seed {seed}"
 
 
 @pytest.mark.parametrize("delimiter", [None, "__", "_"])
@@ -322,7 +322,7 @@ def test_invalid_json_for_an_alias_path_is_reported_without_the_value(read):
 def test_a_release_cannot_pass_options_to_the_constructor(tmp_path):
     (file := tmp_path / "local.env").write_text("NAME=private\n")
     with pytest.raises(SettingsError, match="_env_file is an option of pydantic-settings"):
-        checker(model_of({"name": (str, "")}))({"_env_file": str(file)})
+        LiveModel(model_of({"name": (str, "")})).load({"_env_file": str(file)})
 
 
 @pytest.mark.process

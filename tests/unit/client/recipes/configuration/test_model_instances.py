@@ -12,7 +12,7 @@ import pytest
 from pydantic import AliasChoices, AliasPath, BaseModel, Field, SecretStr, computed_field
 
 from etcd_pinwheel import InvalidArgument, Section
-from etcd_pinwheel.client.recipes.configuration.model import StoredModel, checker
+from etcd_pinwheel.client.recipes.configuration.model import LiveModel, StoredModel
 from etcd_pinwheel.client.recipes.mirroring.decoding import decoder
 
 
@@ -21,7 +21,7 @@ def stored(instance):
     model = StoredModel(type(instance))
     values = model.stored_values(instance)
     model.check_names(values, values)
-    assert checker(type(instance))(values) == instance
+    assert LiveModel(type(instance)).load(values) == instance
     return values
 
 

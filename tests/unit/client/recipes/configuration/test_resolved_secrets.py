@@ -108,6 +108,7 @@ def test_an_ordinary_secret_counts_only_in_its_setting_or_as_a_password(secret):
     RESOLVED.check_absent({"db": {"login": "different"}, str(secret): [secret]})
     assert rejection({"DB__LOGIN": str(secret)}) == "DB__LOGIN"
     assert rejection({"mail": {"smtp_password": secret}}) == "mail.smtp_password"
+    assert rejection({"apiKey": secret}) == "apiKey"
     assert rejection({"url": f"mysql://app:{secret}@db"}) == "url"
     assert rejection({"url": f"Server=db;Password={secret};"}) == "url"
 

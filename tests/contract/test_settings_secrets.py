@@ -1,0 +1,89 @@
+"""A resolved secret reaches neither etcd, a file nor the log."""
+
+import json
+from dataclasses import dataclass
+from urllib.parse import urlsplit
+
+import pytest
+
+from etcd_pinwheel import InvalidArgument, SettingsError, save_settings
+from tests.support.waiting import eventually
+
+SECRET = "hunter2"
+
+
+@pytest.fixture
+def releases(etcd):
+    releases = etcd.releases("shop")
+    releases.publish({"password": "secret://db", "pool": 5})
+    return releases
+
+
+@pytest.fixture
+def current(etcd, releases):
+    with etcd.settings("shop", resolve=lambda _: SECRET) as settings:
+        return settings.current
+
+
+def test_nothing_with_a_secret_is_published(etcd, releases, current):
+    values = json.loads(json.dumps(current, default=dict))
+    other = etcd.releases("other")
+    for name, attempt in [
+        ("password", lambda: releases.publish(values | {"pool": 10})),
+        ("password", lambda: releases.start_trial(values)),
+        ("dsn", lambda: other.publish({"dsn": f"postgres://app:{SECRET}@db"})),
+        ("comment", lambda: other.publish({}, comment=f"was {SECRET}")),
+        ("comment", lambda: releases.rollback(1, comment=f"was {SECRET}")),
+        ("labels", lambda: releases.start_trial({}, labels={"key": SECRET})),
+    ]:
+        with pytest.raises(InvalidArgument, match=f"{name} holds a resolved secret"):
+            attempt()
+    assert not [kv.key for kv in etcd.get_prefix("settings/") if SECRET in kv.text]
+
+
+def test_a_reference_can_be_replaced_with_another_value(releases, current):
+    assert releases.publish({"password": "for-development"}).number == 2
+
+
+def test_a_text_that_etcd_holds_already_can_stay(etcd):
+    releases = etcd.releases("shop")
+    releases.publish({"host": "secret://host", "replica": "db-1.prod"})
+    with etcd.settings("shop", resolve=lambda _: "db-1.prod"):
+        releases.publish({**releases.current().values, "pool": 10})
+        releases.publish({"host": "secret://host"})
+        assert releases.rollback(1).values["replica"] == "db-1.prod"
+
+
+def test_a_secret_is_not_saved_for_another_process_to_publish(current, tmp_path):
+    with pytest.raises(InvalidArgument, match="nothing was saved: password holds a resolved"):
+        save_settings(current, tmp_path / "shop.json")
+    assert not (tmp_path / "shop.json").exists()
+
+
+@dataclass
+class Db:
+    dsn: str
+
+    def __post_init__(self):
+        self.port = urlsplit(self.dsn).port  # Its error quotes the password.
+
+
+VAULT = {"good": "postgres://app:first@db:5432", "bad": f"postgres://app:{SECRET}/@db:5432"}
+
+
+def test_an_invalid_secret_is_in_no_report_error_log_or_cache_file(etcd, caplog, tmp_path):
+    releases, cache = etcd.releases("shop"), tmp_path / "cache.json"
+    releases.publish({"dsn": "secret://good"})
+    releases.publish({"dsn": "secret://bad"})
+    with pytest.raises(SettingsError, match="the newest valid release is 1") as caught:
+        etcd.settings("shop", Db, resolve=VAULT.get).open()
+    texts, error = [], caught.value
+    while error is not None:
+        texts.append(repr(error))
+        error = error.__context__
+    options = {"resolve": VAULT.get, "cache_file": cache, "start_on_last_valid": True}
+    with etcd.settings("shop", Db, **options) as settings:
+        (user,) = eventually(releases.users)
+        assert "may quote the secret in dsn" in user.trouble
+        texts += [user.trouble, settings.last_error, caplog.text, cache.read_text()]
+    assert not [text for text in texts if SECRET in text]
