@@ -4,7 +4,7 @@ Error messages never include resolved secrets. ``validation_errors`` has the rul
 """
 
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, Final, TypeAlias, cast, get_origin
 
 from ...errors import InvalidArgument, SettingsError
@@ -34,13 +34,6 @@ def model_adapter(model: type[Any]) -> Any:
     if library is not None and library.BaseSettings in getattr(model, "__mro__", ()):
         return SettingsAdapter(model)
     return adapter(model)
-
-
-def checker[M](model: type[M]) -> Callable[[Mapping[str, Any]], M]:
-    """Return a function that builds a model instance from values, or raises SettingsError."""
-    if model is Section:
-        return cast("Callable[[Mapping[str, Any]], M]", Section)
-    return LiveModel(model).load
 
 
 class LiveModel[M]:
