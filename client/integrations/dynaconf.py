@@ -29,10 +29,8 @@ from dynaconf.loaders import env_loader
 
 from ..errors import InvalidArgument
 from ..recipes.configuration.paths import below
-from ..recipes.configuration.resolving import resolve_all
 from ..recipes.configuration.values import all_values, resolved
 from ..runtime import events
-from ..runtime.waiting import call
 from .dynaconf_literals import IDENTIFIER as IDENTIFIER
 from .dynaconf_literals import (
     MERGE_MARKERS,
@@ -43,7 +41,7 @@ from .dynaconf_literals import (
     source_metadata,
 )
 from .dynaconf_literals import OPTIONS as OPTIONS
-from .reading import read_stored
+from .reading import read_secrets, read_stored
 
 _INTERPRET: Final = "interpret_releases"
 _RESERVED: Final = re.compile(
@@ -83,8 +81,8 @@ def load(
     Raises:
         InvalidArgument: ``ETCD_FOR_DYNACONF`` has no ``app``, or a name or option is invalid.
         ConfigError: The client configuration is invalid.
-        SettingsError: A release is malformed, or refers to a secret and ``resolve`` is not set,
-            or the environment has no release.
+        SettingsError: A release is malformed, a secret cannot be resolved, or the environment has
+            no release.
         EtcdError: The read failed. An outage is only logged if there are ``defaults`` and no
             environment.
     """
@@ -115,7 +113,7 @@ def _load_releases(
     )
     if not interpret:
         values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
-    secrets = resolve_all(values, None if resolve is None else lambda name: call(resolve, name))
+    secrets = read_secrets(values, resolve)
     values = resolved(values, literal(secrets).__getitem__)
     if key is not None:
         wanted = _top_level_name(obj, key)

@@ -20,11 +20,9 @@ from pydantic_settings import BaseSettings, PydanticBaseSettingsSource
 
 from ..config import Config
 from ..recipes.configuration.base_settings import model_input
-from ..recipes.configuration.resolving import resolve_all
 from ..recipes.configuration.values import DEFAULT_ENV, resolved
-from ..runtime.waiting import call
 from .pydantic_errors import hide_secrets_in_errors
-from .reading import read_stored
+from .reading import read_secrets, read_stored
 
 
 class EtcdSettingsSource(PydanticBaseSettingsSource):
@@ -61,7 +59,7 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
     Raises:
         InvalidArgument: An application or environment name is invalid.
         ConfigError: The client configuration is invalid.
-        SettingsError: A release is malformed, or refers to a secret and ``resolve`` is None, or
+        SettingsError: A release is malformed, a secret cannot be resolved,
             the value for an ``AliasPath`` is not JSON, or a required release is missing.
         EtcdError: The releases could not be read from etcd.
     """
@@ -79,7 +77,7 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
     ) -> None:
         super().__init__(settings_cls)
         stored = read_stored(app, env, inherits, client, require_env=require_env)
-        secrets = resolve_all(stored, None if resolve is None else lambda name: call(resolve, name))
+        secrets = read_secrets(stored, resolve)
         self._values = model_input(settings_cls, resolved(stored, secrets.__getitem__))
         hide_secrets_in_errors(settings_cls, stored, secrets)
 

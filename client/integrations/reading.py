@@ -1,6 +1,6 @@
 """One-time read of an application's settings."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from ..arguments import flag
@@ -10,11 +10,13 @@ from ..error_handler.retry_modes import is_outage
 from ..errors import EtcdError
 from ..recipes.configuration.files import read_defaults
 from ..recipes.configuration.release import layers
+from ..recipes.configuration.resolved_secrets import RESOLVED
 from ..recipes.configuration.startup import StartupRule
 from ..recipes.configuration.values import DEFAULT_ENV, merged
 from ..sync.client import Client
 from ..sync.kv import KV
 from ..sync.recipes.release_reader import ReleaseReader
+from ..sync.recipes.secret_resolver import SecretResolver
 
 
 def read_stored(
@@ -50,3 +52,12 @@ def read_stored(
         return dict(base)
     startup.warn_of_unpublished(releases)
     return merged([base, *(releases[each][1] for each in parts if each in releases)])
+
+
+def read_secrets(
+    values: Mapping[str, Any], resolve: Callable[[str], object] | None
+) -> dict[str, Any]:
+    """Return the secret for each reference by name, and record it. Raises SettingsError."""
+    if secrets := SecretResolver(resolve).secrets_of(values):
+        RESOLVED.record(values, secrets)
+    return secrets

@@ -35,7 +35,6 @@ from ...recipes.configuration.values import (
     DEFAULT_ENV,
     merged,
     path_with_two_values,
-    references,
     same_names,
 )
 from ...runtime import events
@@ -54,6 +53,7 @@ from ..recipe_core.watches import watch_key
 from .presence import AsyncPresence, Entries
 from .release_reader import ReleaseReader
 from .release_search import ReleaseSearch
+from .secret_resolver import AsyncSecretResolver
 from .watch_loop import AsyncWatchLoop, follow_resets
 
 FIRST_BACKOFF_SECONDS: Final = 0.2
@@ -65,28 +65,6 @@ REPORT_AFTER_SECONDS: Final = 1.0
 
 Source: TypeAlias = Literal["etcd", "copy", "defaults"]
 """The origin of the current settings. ``"copy"`` is the cache file."""
-
-
-class _Secrets:
-    """The secrets for one load. Each is resolved once, however many releases refer to it."""
-
-    def __init__(self, resolve: Callable[[str], object] | None) -> None:
-        self._resolve = resolve
-        self._found: dict[str, object] = {}
-        self._failures: dict[str, str] = {}
-
-    async def get(self, name: str) -> object:
-        """Return a secret. Raises SettingsError."""
-        if self._resolve is None:
-            raise SettingsError(f"the settings refer to secret {name!r}; pass resolve=")
-        if name not in self._found and name not in self._failures:
-            try:
-                self._found[name] = await call(self._resolve, name)
-            except Exception as error:
-                self._failures[name] = type(error).__name__
-        if name in self._failures:
-            raise SettingsError(f"cannot resolve secret {name!r}: {self._failures[name]}")
-        return self._found[name]
 
 
 class AsyncLiveSettings[M]:
@@ -263,13 +241,13 @@ class AsyncLiveSettings[M]:
 
     async def _begin(self) -> None:
         """Load the initial settings."""
-        secrets = _Secrets(self._options.resolve)
+        resolver = AsyncSecretResolver(self._options.resolve)
         try:
-            await self._refresh(secrets)
+            await self._refresh(resolver)
         except SettingsError as error:  # the last valid settings are better than none
             if isinstance(error, ReleaseRequired) and self._options.cache_file is None:
                 raise SettingsError(str(error)) from None
-            await self._begin_on_last_valid(error, secrets)
+            await self._begin_on_last_valid(error, resolver)
             self._report_problem(error)
         except EtcdError as error:
             if not is_outage(error):
@@ -285,22 +263,26 @@ class AsyncLiveSettings[M]:
                 self._options.startup.warn_of_defaults(self._problem)
             self._poll_in_seconds = self._watch_loop.backoff.next_seconds()
 
-    async def _begin_on_last_valid(self, error: SettingsError, secrets: _Secrets) -> None:
+    async def _begin_on_last_valid(
+        self, error: SettingsError, resolver: AsyncSecretResolver
+    ) -> None:
         """Load earlier releases from etcd or the cache file, or raise SettingsError."""
         may_use_history = self._options.start_on_last_valid
         # The history comes first, because the cache file may be from a much earlier run.
-        if may_use_history and (fallback := await self._find_fallback(error, secrets)):
-            await self._use(fallback.releases, "etcd", secrets)
+        if may_use_history and (fallback := await self._find_fallback(error, resolver)):
+            await self._use(fallback.releases, "etcd", resolver)
             await self._write_cache_file(fallback.releases)
             events.settings_fallback(self._own.app, self._own.env, f"{error}; {fallback}")
             self._poll_in_seconds = min(self._poll_in_seconds, INVALID_RETRY_SECONDS)
         elif cache_problem := await self._use_cache_file(is_online=True):
-            fallback = None if may_use_history else await self._find_fallback(error, secrets)
+            fallback = None if may_use_history else await self._find_fallback(error, resolver)
             advice = f"; {fallback}" if fallback else ""
             text = f"settings of {self._own}: {error}; {cache_problem}{advice}"
             raise SettingsError(text) from None
 
-    async def _find_fallback(self, cause: SettingsError, secrets: _Secrets) -> Fallback | None:
+    async def _find_fallback(
+        self, cause: SettingsError, resolver: AsyncSecretResolver
+    ) -> Fallback | None:
         """Return the newest valid releases, or None if there are none or the search fails."""
         if isinstance(cause, ReleaseRequired):  # No earlier release can fix that.
             return None
@@ -310,7 +292,7 @@ class AsyncLiveSettings[M]:
             if not options.startup.accepts(releases):
                 return False
             try:
-                await self._validate(self._merge(releases), secrets)
+                await self._validate(self._merge(releases), resolver)
             except SettingsError:
                 return False
             return True
@@ -350,7 +332,7 @@ class AsyncLiveSettings[M]:
 
     # Reading
 
-    async def _refresh(self, secrets: _Secrets | None = None) -> None:
+    async def _refresh(self, resolver: AsyncSecretResolver | None = None) -> None:
         """Read the releases and apply them if they have changed.
 
         Raises:
@@ -360,13 +342,13 @@ class AsyncLiveSettings[M]:
         self._watch_pointers(revision)
         chosen = {layer: self._choose(layer, data) for layer, data in pointers.items()}
         try:
-            await self._apply(await self._reader.read(chosen), secrets)
+            await self._apply(await self._reader.read(chosen), resolver)
         except SettingsError:
             self._rejected = chosen
             raise
         self._rejected = {}
 
-    async def _apply(self, releases: Releases, secrets: _Secrets | None) -> None:
+    async def _apply(self, releases: Releases, resolver: AsyncSecretResolver | None) -> None:
         if releases == self._seen and not self._problem:
             return
         startup = self._options.startup
@@ -375,7 +357,7 @@ class AsyncLiveSettings[M]:
         if self._seen is None:
             startup.warn_of_unpublished(releases)
         self._seen = releases
-        await self._use(releases, "etcd", secrets)
+        await self._use(releases, "etcd", resolver)
         await self._write_cache_file(releases)
 
     async def _write_cache_file(self, releases: Releases) -> None:
@@ -437,14 +419,14 @@ class AsyncLiveSettings[M]:
         return ""
 
     async def _use(
-        self, releases: Releases, source: Source, secrets: _Secrets | None = None
+        self, releases: Releases, source: Source, resolver: AsyncSecretResolver | None = None
     ) -> None:
         """Make these releases the current settings, or raise SettingsError if they are invalid."""
         values = self._merge(releases)
         if twice := same_names(values):  # names in releases are always strings
             twice += "; quote the name in the defaults so that releases override it"
         self._warn(path_with_two_values(values) or twice)
-        new = await self._validate(values, secrets or _Secrets(self._options.resolve))
+        new = await self._validate(values, resolver or AsyncSecretResolver(self._options.resolve))
         with self._condition:
             self._current, self._source = new, source if releases else "defaults"
             self._releases = {layer: number for layer, (number, _) in releases.items()}
@@ -455,10 +437,9 @@ class AsyncLiveSettings[M]:
         layers = [releases[each][1] for each in self._options.layers if each in releases]
         return merged([self._options.defaults, *layers])
 
-    async def _validate(self, values: Mapping[str, Any], secrets: _Secrets) -> M:
+    async def _validate(self, values: Mapping[str, Any], resolver: AsyncSecretResolver) -> M:
         """Return the model's instance. Raises SettingsError."""
-        used = {name: await secrets.get(name) for name in references(values)}
-        return self._options.model.load(values, used)
+        return self._options.model.load(values, await resolver.secrets_of(values))
 
     # Background work
 
@@ -582,7 +563,7 @@ def new_settings(
     options = SettingsOptions(
         layers=parts,
         model=LiveModel(model),
-        defaults=read_defaults(defaults),
+        defaults=read_defaults(defaults, model),
         startup=StartupRule(parts, requires_release, has_defaults=defaults is not None),
         cache_file=None if path is None else ReleaseCacheFile(path, namespace),
         instance=environment.current().hostname() if instance is None else instance,

@@ -11,8 +11,8 @@ from pydantic import field_validator as validator
 from pydantic_core import PydanticCustomError
 
 from etcd_pinwheel import SettingsError
+from etcd_pinwheel.client.integrations.reading import read_secrets
 from etcd_pinwheel.client.recipes.configuration.model import LiveModel
-from etcd_pinwheel.client.recipes.configuration.resolving import resolve_all
 
 REFERENCE = "secret://s"
 HIDDEN = "(details hidden, because they may quote the secret in x)"
@@ -124,5 +124,5 @@ def test_a_long_list_of_problems_is_cut():
 
 def test_the_error_of_a_resolver_is_not_quoted():
     with pytest.raises(SettingsError, match=r"^cannot resolve secret 's': ValueError$") as caught:
-        resolve_all({"x": REFERENCE}, lambda _: int("hunter2"))
+        read_secrets({"x": REFERENCE}, lambda _: int("hunter2"))
     assert caught.value.__context__ is None
