@@ -252,4 +252,6 @@ def new_releases(
     defaults: Mapping[str, Any] | PathLike | None,
 ) -> AsyncReleases:
     """Implement :meth:`AsyncClient.releases`."""
-    return AsyncReleases(core, app, env, inherits, read_defaults(defaults), StoredModel(model))
+    return AsyncReleases(
+        core, app, env, inherits, read_defaults(defaults, model), StoredModel(model)
+    )

@@ -253,7 +253,7 @@ def new_releases(
     defaults: Mapping[str, Any] | PathLike | None,
 ) -> Releases:
     """Implement :meth:`Client.releases`."""
-    return Releases(core, app, env, inherits, read_defaults(defaults), StoredModel(model))
+    return Releases(core, app, env, inherits, read_defaults(defaults, model), StoredModel(model))
 
 
 __generated__ = True  # for runtime/reentrancy.py
