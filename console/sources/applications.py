@@ -8,7 +8,7 @@ from typing import Final
 from ...client.errors import SettingsError
 from ...client.keys import prefix_end
 from ...client.recipes.configuration.release import ROOT, Layer, Pointer
-from ...client.recipes.configuration.reports import Report
+from ...client.recipes.configuration.reports import Report as Report
 from ...client.results import KeyValue
 from ...client.streams.watch import EventType
 from ..key_range import KeyRange

@@ -62,6 +62,8 @@ class Recorder(Interceptor):
         self.accepted = []
 
     def after(self, call, response, error):
+        if call.rpc is rpcs.KV_RANGE and call.request.key == b"settings/":
+            return  # A canary looks for the instances of other applications only if it may.
         if isinstance(error, PermissionDenied) and not self.denial.done():
             self.denial.set_result(error)
         elif error is None and call.rpc is rpcs.KV_TXN:
@@ -305,6 +307,9 @@ async def publisher(run):
     releases = run.user.releases(run.name, Model, env="prod")
     first = await releases.publish({"size": 2})
     await releases.promote((await releases.start_trial({"size": 3}, percent=10)).number)
+    await releases.undo(2)
+    await releases.end_trial(2)
+    await releases.resume_trial(2)
     await releases.rollback(first.number)
     assert (await releases.copy_from("staging")).values == {"size": 1}
 
