@@ -114,14 +114,14 @@ class AsyncReleases(AsyncReleaseCanaries):
 
         By default, the copy replaces all of this environment's own settings. With ``only`` or
         ``exclude``, the settings that are not selected stay as they are. A selected setting that
-        the source lacks is removed. Lists are copied whole, and secret references unchanged. Like
+        the source lacks is removed. Secret references are copied unchanged. Like
         :meth:`publish`, a copy ends all canaries.
 
         Args:
             env: The environment to copy from.
             number: The number of the release to copy. None copies the active release.
-            only: The settings or sections to copy, as :meth:`diff` names them, such as
-                ``["features", "db.pool_size"]``. None copies all of them.
+            only: The paths of the settings, sections or list items to copy, such as
+                ``["features", "db.hosts[0]"]``. None copies all of them.
             exclude: The settings or sections to leave unchanged, even if ``only`` covers them.
             author: The author to record. None uses this process's user name.
             comment: A description of the change. None records the source environment and release.
