@@ -28,13 +28,20 @@ RELEASED = json.loads(surface.RECORD.read_text("utf-8"))
 CHANGED_NAMES = [
     "etcd_pinwheel.AsyncNamespace.once: every was 'day' by default, is None",
     "etcd_pinwheel.AsyncNamespace.queue: retry_delay was 0 by default, is None",
+    "etcd_pinwheel.AsyncReleases.widen_trial: percent was 100 by default, is None",
     "etcd_pinwheel.EmptyConfigWarning is missing",
     "etcd_pinwheel.InsecurePasswordWarning is missing",
     "etcd_pinwheel.Namespace.once: every was 'day' by default, is None",
     "etcd_pinwheel.Namespace.queue: retry_delay was 0 by default, is None",
+    "etcd_pinwheel.Releases.widen_trial: percent was 100 by default, is None",
 ]
 """The intended differences. Each has a step in docs/reference/upgrading.md."""
-CHANGED_COMMANDS = ["pinwheel once.--every: was choice, 'day'"]
+CHANGED_COMMANDS = [
+    "pinwheel once.--every: was choice, 'day'",
+    "pinwheel settings copy.--based-on: was integer, None",
+    "pinwheel settings publish.--based-on: was integer, None",
+    "pinwheel settings widen.--percent: was float, 100.0",
+]
 
 
 @cache

@@ -25,7 +25,8 @@ from pydantic import (
 from pydantic.fields import FieldInfo
 
 from ...errors import InvalidArgument
-from .values import SECRET, all_values, below, differences, frozen, is_reference
+from .paths import below
+from .values import SECRET, all_values, differences, frozen, is_reference
 
 
 def values_of_instance(adapter: TypeAdapter[Any], instance: Any) -> Mapping[str, Any]:

@@ -27,8 +27,9 @@ from ...errors import InvalidArgument, SettingsError
 from ...stored_json import describe_malformed
 from ...timestamps import as_text
 from .limits import MAX_READABLE_DEPTH, MAX_RELEASE_BYTES, check_limits, check_stored
+from .paths import below
 from .reach import Reach
-from .values import DEFAULT_ENV, all_values, below, same_names
+from .values import DEFAULT_ENV, all_values, same_names
 
 ROOT: Final = "settings"
 MALFORMED: Final = (ValueError, TypeError, KeyError, OverflowError, RecursionError)

@@ -6,7 +6,7 @@ from typing import Any, Final, NoReturn
 lazy import json
 
 from ...timestamps import as_text
-from .paths import below as below
+lazy from .paths import below
 
 DEFAULT_ENV: Final = "default"
 """The environment whose settings all others inherit."""

@@ -8,7 +8,8 @@ from typing import Any, Final
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.masking import DOTS
 from ....client.recipes.configuration.model import StoredModel, model_adapter
-from ....client.recipes.configuration.values import below, is_reference
+from ....client.recipes.configuration.paths import below
+from ....client.recipes.configuration.values import is_reference
 from ...sentences import Sentence, say
 from .described import description_of
 from .redaction import redact

@@ -10,8 +10,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias
 
+from ....client.recipes.configuration.paths import below
 from ....client.recipes.configuration.redaction import SettingsMask
-from ....client.recipes.configuration.values import Section, below
+from ....client.recipes.configuration.values import Section
 from ....client.recipes.mirroring.decoding import adapter
 from ...sentences import Sentence, say
 from .typed import InvalidValue, Kind, Typed, split_path
