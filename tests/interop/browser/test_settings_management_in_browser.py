@@ -242,9 +242,7 @@ def test_the_reviewed_staging_release_is_copied_to_production(open_page, etcd, a
 
     prod.start_trial({"size": 9}, percent=10)
     button(dialog, "Publish to prod").click()
-    expect(dialog.get_by_role("alert")).to_contain_text(
-        "canary release 2 started after the preview"
-    )
+    expect(dialog.get_by_role("alert")).to_contain_text("Canary 2 is running")
     expect(preview(dialog)).to_contain_text("Publishing ends canary release 2.")
 
     staging.publish({"size": 3})
@@ -253,7 +251,7 @@ def test_the_reviewed_staging_release_is_copied_to_production(open_page, etcd, a
     assert json.dumps(prod.current().values) == '{"size": 2, "rate": 1.0}'
     assert (prod.current().comment, prod.trials()) == ("Copied from staging release 1", ())
 
-    with page.expect_response("**/api/settings/back"):
+    with page.expect_response("**/api/settings/undo"):
         button(page, "Undo").click()
     assert prod.current().values == {"size": 1}
     assert [(each.release, each.percent) for each in prod.trials()] == [(2, 10)]
