@@ -89,7 +89,7 @@ def trial(
 ) -> None:
     """Publish the settings in FILE to a fixed subset of the instances of APP."""
     releases = CheckedReleases(session, app, env, checks)
-    values = read_for_publishing(file, options)
+    values = read_for_publishing(file, options, checks.masking.model)
     check_env(session, app, env, required=require_env)
 
     def start(token: str) -> Release:

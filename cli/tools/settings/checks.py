@@ -65,7 +65,8 @@ class CheckedReleases(Releases):
 
     def __init__(self, session: Session, app: str, env: str, checks: Checks) -> None:
         wants_json(session.out)  # reject an unsupported format before changing anything
-        model, defaults = _MaskingModel(checks.masking.model), read_defaults(checks.defaults)
+        model = _MaskingModel(checks.masking.model)
+        defaults = read_defaults(checks.defaults, checks.masking.model)
         super().__init__(core_of(session.etcd), app, env, checks.inherits, defaults, model)
         self._dry_run = checks.dry_run
 

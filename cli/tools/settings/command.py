@@ -28,5 +28,5 @@ def settings() -> None:
     """Publish and inspect the settings of applications.
 
     Every change is a new release, and can be rolled back. Settings are read from TOML, YAML, JSON,
-    .env and .properties files.
+    .env, .properties and INI files.
     """

@@ -95,9 +95,7 @@ def read_file(file: str, options: FileOptions) -> dict[str, Any]:
         raise Failure(f"{file}: {error}") from None
 
 
-def read_for_publishing(
-    file: str, options: FileOptions, model: type[Any] | None = None
-) -> dict[str, Any]:
+def read_for_publishing(file: str, options: FileOptions, model: type[Any] | None) -> dict[str, Any]:
     """Like ``read_file``, but reject a file that is probably not what the user meant to publish."""
     path, values = Path(file), read_file(file, replace(options, model=model))
     # A pipe cannot be read a second time.

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -162,7 +162,7 @@ def diff(
 
     def values(word: str) -> Mapping[str, Any]:
         if (release := _release_named(word, env, options)) is None:
-            return read_file(word, options)
+            return read_file(word, replace(options, model=masking.model))
         return find_release(session, app, *release).values
 
     report_differences(session.out, masking, values(before), values(after))

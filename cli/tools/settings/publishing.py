@@ -58,7 +58,7 @@ def publish(
     module or from the current directory, as in --model billing=billing.config:Settings.
     """
     releases = CheckedReleases(session, app, env, checks)
-    values = read_for_publishing(file, options)
+    values = read_for_publishing(file, options, checks.masking.model)
     check_env(session, app, env, required=require_env)
     before = active_values(releases)
     release = releases.publish(values, author=author, comment=comment or "", based_on=based_on)

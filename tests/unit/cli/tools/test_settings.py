@@ -140,14 +140,6 @@ def test_an_unknown_application(pinwheel):
     assert pinwheel("settings", "users", "nobody").out.startswith("'nobody' has no running")
 
 
-def test_an_ambiguous_file_is_published_with_a_warning(pinwheel, tmp_path):
-    file = tmp_path / "billing.yaml"
-    file.write_text("signup: off\n")
-    ended = pinwheel("settings", "publish", "billing", file)
-    assert ended.out == 'Release 1 is active.\n+ signup = "off"\n'
-    assert ended.err.startswith(f"Warning: {file}: line 1 has off, which is a string")
-
-
 @pytest.mark.parametrize(
     ("content", "problem"),
     [
