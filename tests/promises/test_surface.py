@@ -42,6 +42,8 @@ CHANGED_COMMANDS = [
     "pinwheel settings publish.--based-on: was integer, None",
     "pinwheel settings widen.--percent: was float, 100.0",
 ]
+NEW_RESULTS = ["widen_trial", "promote", "end_trial"]
+"""The methods of ``Releases`` that returned None, and now return a result."""
 
 
 @cache
@@ -119,6 +121,10 @@ def test_type_checkers_accept_the_released_calls(tmp_path: Path) -> None:
         for name, row in RELEASED[PACKAGE].items()
         if f"{PACKAGE}.{name} is missing" not in CHANGED_NAMES
     }
+    for name in ("Releases", "AsyncReleases"):
+        kept[name] = kept[name] | {
+            method: kept[name][method].replace("-> None", "-> object") for method in NEW_RESULTS
+        }
     (tmp_path / "released.py").write_text(typed_program(RELEASED | {PACKAGE: kept}))
     broken = {"Member": {"id": "str", "of": "(name: str) -> Member"}, "get": "(key: int) -> Op"}
     (tmp_path / "broken.py").write_text(typed_program({"etcd_pinwheel": broken}))
