@@ -1,6 +1,9 @@
 """A resolved secret reaches neither etcd, a file nor the log."""
 
+import asyncio
 import json
+import threading
+import traceback
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
@@ -87,3 +90,47 @@ def test_an_invalid_secret_is_in_no_report_error_log_or_cache_file(etcd, caplog,
         assert "may quote the secret in dsn" in user.trouble
         texts += [user.trouble, settings.last_error, caplog.text, cache.read_text()]
     assert not [text for text in texts if SECRET in text]
+
+
+def with_note(value):
+    error = KeyError("pool")
+    error.add_note(value)
+    raise error
+
+
+def with_cause(value):
+    raise RuntimeError("cannot connect") from ValueError(value)
+
+
+@pytest.mark.parametrize(
+    ("secret", "callback", "kind"),
+    [
+        ("admin", int, "ValueError"),
+        (SECRET, with_note, "KeyError"),
+        (SECRET, with_cause, "RuntimeError"),
+        (f"x-{SECRET}-x", lambda value: int(value[2:-2]), "ValueError"),
+        (SECRET, lambda _: 1 / 0, None),
+    ],
+)
+def test_a_failed_callback_cannot_log_a_secret(etcd, monkeypatch, secret, callback, kind):
+    errors, releases = [], etcd.releases("shop")
+    monkeypatch.setattr(threading, "excepthook", lambda found: errors.append(found.exc_value))
+    monkeypatch.setattr(
+        asyncio.BaseEventLoop,
+        "call_exception_handler",
+        lambda _, context: errors.append(context["exception"]),
+    )
+    releases.publish({"login": "1"})
+    settings = etcd.settings("shop", resolve=lambda _: secret)
+    settings.on_change("login")(callback)
+    with settings:
+        releases.publish({"login": "secret://db"})
+        (error,) = eventually(lambda: errors)
+    if kind is None:
+        assert isinstance(error, ZeroDivisionError)
+        return
+    text = "".join(traceback.format_exception(error))
+    assert f"callback failed: {kind} (details hidden" in text
+    assert "subscription.function" in text  # the original traceback
+    assert secret.strip("x-") not in text
+    assert error.__context__ is None

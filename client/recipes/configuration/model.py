@@ -42,8 +42,9 @@ class LiveModel[M]:
     ``model`` is a pydantic model, a dataclass, a TypedDict, or ``Section`` to accept any values.
     """
 
-    def __init__(self, model: type[M]) -> None:
+    def __init__(self, model: type[M], app: str | None = None) -> None:
         self.model = model
+        self._app = app
         self._adapter = None if model is Section else model_adapter(model)
 
     def load(self, values: Mapping[str, Any], secrets: Mapping[str, Any] | None = None) -> M:

@@ -10,7 +10,7 @@ only in the setting that it was resolved for, or in the position of a password.
 import dataclasses
 import re
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from contextlib import suppress
 from itertools import chain
 from typing import Any, Final, get_origin
@@ -24,6 +24,7 @@ from .fingerprints import HEAD_LENGTH, Fingerprints
 from .paths import ABSENT, Steps, path_text, value_at
 from .values import SECRET, is_reference
 lazy from .model_paths import routes
+lazy from .redaction import Quotes
 lazy from .secret_names import name_of
 
 _ORDINARY: Final = re.compile(rf"(?s).{{,{HEAD_LENGTH - 1}}}|[a-z]{{,9}}")
@@ -84,6 +85,19 @@ class ResolvedSecrets:
     def is_in(self, values: Any) -> bool:
         """Return whether settings hold a resolved secret."""
         return self._find(values, {}) is not None
+
+    def may_be_quoted(self, message: str, settings: Iterable[Any]) -> bool:
+        """Return whether a message has any resolved secret, or a part of one in these settings."""
+        search = self._texts.searcher()
+        leaves = [(steps, _text(value)) for each in settings for steps, value in _leaves(each)]
+        # A parser may quote only the part that it could not read.
+        parts = {
+            text[start : start + HEAD_LENGTH]
+            for steps, text in leaves
+            if search(text) or self._is_whole_value(_names(steps), text)
+            for start in range(max(len(text) - HEAD_LENGTH, 0) + 1)
+        }
+        return any(Quotes(parts).spans(message)) or self._is_in_text(message, search)
 
     def check_absent(
         self, values: Any, *, published: Mapping[str, Any] | None = None, action: str = "published"

@@ -19,6 +19,7 @@ from ...errors import (
 )
 from ...recipes.cache_file import cache_path
 from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
+from ...recipes.configuration.callback_errors import discreet_error
 from ...recipes.configuration.fallback import Fallback
 from ...recipes.configuration.files import read_defaults
 from ...recipes.configuration.model import LiveModel
@@ -139,6 +140,7 @@ class LiveSettings[M]:
         The blocking client calls it on a dedicated thread. The asyncio client also accepts a
         coroutine function. An exception shows in :attr:`last_error` until the callback next
         succeeds, and goes to ``threading.excepthook`` or to the event loop's exception handler.
+        If it may quote a resolved secret, they get a ``SettingsError`` with its traceback instead.
 
         Args:
             path: A path as a diff shows it, such as ``db``, ``db.hosts[0]`` or
@@ -476,7 +478,7 @@ class LiveSettings[M]:
                 call_back(partial(self._notify, subscription), known)
 
     def _notify(self, subscription: Subscription, settings: M | None) -> None:
-        earlier_failure = subscription.failure
+        earlier_failure, earlier_settings = subscription.failure, subscription.known
         try:
             if (value := subscription.change_in(settings)) is not ABSENT:
                 call(subscription.function, value)
@@ -484,10 +486,15 @@ class LiveSettings[M]:
         except BaseException as error:
             if not self._watch_loop.is_over:  # Closing cancels a callback.
                 subscription.record_failure(error)
-            raise
+            replacement = discreet_error(error, subscription.failure, earlier_settings, settings)
+            if replacement is None:
+                raise
+        else:
+            return
         finally:
             if subscription.failure != earlier_failure:
                 self._report.refresh()
+        raise replacement  # Outside the handler, so that the original is not even the context.
 
     def _watch_pointers(self, revision: int) -> None:
         loop = self._watch_loop
@@ -557,7 +564,7 @@ def new_settings(
     requires_release = flag("require_env", require_env) or env != DEFAULT_ENV
     options = SettingsOptions(
         layers=parts,
-        model=LiveModel(model),
+        model=LiveModel(model, app),
         defaults=read_defaults(defaults, model),
         startup=StartupRule(parts, requires_release, has_defaults=defaults is not None),
         cache_file=None if path is None else ReleaseCacheFile(path, namespace),
