@@ -257,8 +257,8 @@ class AsyncNamespace(AsyncKV):
             model: A pydantic model, dataclass or TypedDict that validates the settings. By default
                 the settings are an unvalidated :class:`.Section`.
             env: The environment. Its settings override those of the ``default`` environment.
-                With any other name, opening fails unless the environment has a release, and this
-                application and the inherited ones each have one there or in ``default``.
+                With any other name, opening fails unless this application has a release there,
+                and every inherited one has a release there or in ``default``.
             inherits: Other applications whose settings apply where this one defines none.
             defaults: Values, or a file of values, with lower precedence than any release. Without
                 ``env``, the application also starts on them if etcd is down.

@@ -9,9 +9,8 @@
     )
 
 ``ETCD_FOR_DYNACONF`` holds ``app``, the client configuration and, optionally, the ``inherits``,
-``defaults``, ``resolve`` and ``require_env`` arguments of ``client.settings``. With
-``environments=True``, the lowercased dynaconf environment is its ``env``. ``settings.reload()``
-reads the releases again.
+``defaults``, ``cache_file``, ``resolve`` and ``require_env`` arguments of ``client.settings``. The
+lowercased dynaconf environment is its ``env``. ``settings.reload()`` reads the releases again.
 
 Releases override files, and environment variables override releases.
 
@@ -22,12 +21,15 @@ can then read the application's files and environment variables. Secrets are alw
 
 import re
 from collections.abc import Iterable, Mapping
+from copy import deepcopy
 from typing import Any, Final
+from weakref import WeakKeyDictionary
 
 from dynaconf import base
 from dynaconf.loaders import env_loader
 
-from ..errors import InvalidArgument
+from ..error_handler.retry_modes import is_outage
+from ..errors import EtcdError, InvalidArgument
 from ..recipes.configuration.paths import below
 from ..recipes.configuration.values import all_values, resolved
 from ..runtime import events
@@ -44,6 +46,9 @@ from .dynaconf_literals import OPTIONS as OPTIONS
 from .reading import read_secrets, read_stored
 
 _INTERPRET: Final = "interpret_releases"
+_STARTUP_OPTIONS: Final = ("defaults", "cache_file", "require_env")
+_UNNAMED_ENV: Final = "development"
+"""The environment that dynaconf selects if the user names none."""
 _RESERVED: Final = re.compile(
     r".*_for_dynaconf|dynaconf_(include|namespace|settings.*|skip_.*)|_registered_hooks"
     r"|default_settings_paths|dynaboxify|load_dotenv|settings_module|yaml"
@@ -51,6 +56,8 @@ _RESERVED: Final = re.compile(
 """The top-level names that configure dynaconf or make it load files."""
 _MAX_NAMES_IN_WARNING: Final = 10
 
+_loaded: Final[WeakKeyDictionary[Any, dict[str, dict[str, Any]]]] = WeakKeyDictionary()
+"""The values that each dynaconf object last loaded, by environment."""
 _warned: Final[set[tuple[str, str]]] = set()
 """The application and path of each setting that a warning has covered."""
 
@@ -83,38 +90,67 @@ def load(
         ConfigError: The client configuration is invalid.
         SettingsError: A release is malformed, a secret cannot be resolved, or the environment has
             no release.
-        EtcdError: The read failed. An outage is only logged if there are ``defaults`` and no
-            environment.
+        EtcdError: The read failed. An outage is only logged if there is a fallback, or if the
+            object has loaded its releases before.
     """
-    if options := obj.get(OPTIONS):
-        _load_releases(obj, dict(options), (env or obj.current_env).lower(), key, validate)
-    if env_loader not in obj.loaders:  # LOADERS_FOR_DYNACONF replaces the default loader.
-        env_loader.load(obj, env, silent, key)
+    try:
+        if options := obj.get(OPTIONS):
+            _load_releases(obj, dict(options), _environment(obj, env), key, validate)
+    finally:
+        if env_loader not in obj.loaders:  # LOADERS_FOR_DYNACONF replaces the default loader.
+            env_loader.load(obj, env, silent, key)
+
+
+def _environment(obj: Any, given: str | None) -> str:
+    """Return the environment of the releases."""
+    env = (given or obj.current_env).lower()
+    if env != _main_env(obj):
+        return env
+    # Without environments=True, dynaconf passes "main" even if the user has named another.
+    named = str(obj.get("FORCE_ENV_FOR_DYNACONF") or obj.get("ENV_FOR_DYNACONF")).lower()
+    return env if named == _UNNAMED_ENV else named
+
+
+def _main_env(obj: Any) -> str:
+    return str(obj.get("MAIN_ENV_FOR_DYNACONF")).lower()
 
 
 def _load_releases(
-    obj: Any, client: dict[str, Any], env: str, key: str | None, validate: bool
+    obj: Any, options: dict[str, Any], env: str, key: str | None, validate: bool
 ) -> None:
+    loaded = _loaded.setdefault(obj, {})
+    try:
+        loaded[env] = _read(obj, dict(options), env, is_reload=env in loaded)
+    except EtcdError as error:
+        if env not in loaded or not is_outage(error):
+            raise
+        events.settings_fallback(options["app"], env, f"keeping the loaded releases: {error}")
+    finally:
+        # To reload, dynaconf has already gone back to its files. That must not outlast an error.
+        if env in loaded:
+            _apply(obj, loaded[env], env, key, validate)
+
+
+def _read(obj: Any, client: dict[str, Any], env: str, *, is_reload: bool) -> dict[str, Any]:
+    """Return the values of the releases. ``client`` is a copy of the loader's options."""
     app, inherits, resolve = (client.pop(name, None) for name in ("app", "inherits", "resolve"))
     if app is None:
         raise InvalidArgument(f"{OPTIONS} must include 'app', the name of the application")
     interpret = client.pop(_INTERPRET, None)
     if not isinstance(interpret, bool | None):
         raise InvalidArgument(f"{_INTERPRET} in {OPTIONS} must be True or False; got {interpret!r}")
-    defaults, require_env = client.pop("defaults", None), client.pop("require_env", False)
+    startup = {name: client.pop(name) for name in _STARTUP_OPTIONS if name in client}
+    is_implicit = env in (_UNNAMED_ENV, _main_env(obj))
     values = read_stored(
-        app,
-        env,
-        inherits or (),
-        client,
-        defaults=defaults,
-        require_env=require_env,
-        implicit_env=env == str(obj.get("MAIN_ENV_FOR_DYNACONF")).lower(),  # environments=False
+        app, env, inherits or (), client, implicit_env=is_implicit, is_reload=is_reload, **startup
     )
     if not interpret:
         values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
-    secrets = read_secrets(values, resolve)
-    values = resolved(values, literal(secrets).__getitem__)
+    return dict(resolved(values, literal(read_secrets(values, resolve)).__getitem__))
+
+
+def _apply(obj: Any, values: dict[str, Any], env: str, key: str | None, validate: bool) -> None:
+    values = deepcopy(values)  # dynaconf merges in place
     if key is not None:
         wanted = _top_level_name(obj, key)
         values = {name: values[name] for name in values if _top_level_name(obj, name) == wanted}

@@ -19,6 +19,7 @@ from pydantic.fields import FieldInfo
 from pydantic_settings import BaseSettings, PydanticBaseSettingsSource
 
 from ..config import Config
+from ..endpoints import PathLike
 from ..recipes.configuration.base_settings import model_input
 from ..recipes.configuration.values import DEFAULT_ENV, resolved
 from .pydantic_errors import hide_secrets_in_errors
@@ -52,6 +53,9 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
         env: The environment. Its settings override those of the ``"default"`` environment.
             With any other name, a missing release is an error.
         inherits: Applications to inherit settings from. Later ones override earlier ones.
+        defaults: Values, or a file of values, with lower precedence than any release. Without
+            ``env``, they also apply if etcd is down.
+        cache_file: A file that stores the latest releases, for starting while etcd is down.
         resolve: A function that returns the secret for the name in a ``secret://<name>``
             reference. Required only if the settings contain such references.
         require_env: Whether the ``"default"`` environment also needs a release.
@@ -61,7 +65,7 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
         ConfigError: The client configuration is invalid.
         SettingsError: A release is malformed, a secret cannot be resolved,
             the value for an ``AliasPath`` is not JSON, or a required release is missing.
-        EtcdError: The releases could not be read from etcd.
+        EtcdError: The releases could not be read from etcd, and there is no fallback.
     """
 
     def __init__(
@@ -72,11 +76,22 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
         client: Mapping[str, Any] | Config,
         env: str = DEFAULT_ENV,
         inherits: str | Iterable[str] = (),
+        defaults: Mapping[str, Any] | PathLike | None = None,
+        cache_file: PathLike | None = None,
         resolve: Callable[[str], object] | None = None,
         require_env: bool = False,
     ) -> None:
         super().__init__(settings_cls)
-        stored = read_stored(app, env, inherits, client, require_env=require_env)
+        stored = read_stored(
+            app,
+            env,
+            inherits,
+            client,
+            model=settings_cls,
+            defaults=defaults,
+            cache_file=cache_file,
+            require_env=require_env,
+        )
         secrets = read_secrets(stored, resolve)
         self._values = model_input(settings_cls, resolved(stored, secrets.__getitem__))
         hide_secrets_in_errors(settings_cls, stored, secrets)

@@ -7,16 +7,19 @@ from ..arguments import flag
 from ..config import Config
 from ..endpoints import PathLike
 from ..error_handler.retry_modes import is_outage
-from ..errors import EtcdError
+from ..errors import EtcdError, SettingsError
+from ..recipes.configuration.cache_file import ReleaseCacheFile, Releases
 from ..recipes.configuration.files import read_defaults
 from ..recipes.configuration.release import layers
 from ..recipes.configuration.resolved_secrets import RESOLVED
 from ..recipes.configuration.startup import StartupRule
 from ..recipes.configuration.values import DEFAULT_ENV, merged
+from ..runtime import events
 from ..sync.client import Client
-from ..sync.kv import KV
+from ..sync.recipe_core import core_of
 from ..sync.recipes.release_reader import ReleaseReader
 from ..sync.recipes.secret_resolver import SecretResolver
+from ..sync.recipes.settings import cache_file_of
 
 
 def read_stored(
@@ -25,33 +28,65 @@ def read_stored(
     inherits: str | Iterable[str],
     client: Mapping[str, Any] | Config,
     *,
+    model: Any = dict,
     defaults: Mapping[str, Any] | PathLike | None = None,
+    cache_file: PathLike | None = None,
     require_env: bool = False,
     implicit_env: bool = False,
+    is_reload: bool = False,
 ) -> dict[str, Any]:
     """Return the merged values of the active releases, with their secret references.
 
     ``client`` is the configuration of the temporary client that reads them. ``implicit_env``
-    means that the user did not choose ``env``, so it needs no release.
+    means that the user did not choose ``env``, so it needs no release. With ``is_reload``, an
+    outage raises, because the caller has better settings than a fallback.
     """
     parts = layers(app, env, inherits)
     names_env = env != DEFAULT_ENV and not implicit_env
     requires_release = flag("require_env", require_env) or names_env
     startup = StartupRule(parts, requires_release, has_defaults=defaults is not None)
-    base = read_defaults(defaults)
-    try:
-        with Client(config=client) as etcd:
-            reader = ReleaseReader(KV(etcd._core), parts)
-            releases = reader.read_active()
-            if not startup.accepts(releases):
-                raise startup.rejection(releases, reader.missing_env())
-    except EtcdError as error:
-        if not (startup.allows_defaults and is_outage(error)):
-            raise
-        startup.warn_of_defaults(str(error))
-        return dict(base)
-    startup.warn_of_unpublished(releases)
+    base = read_defaults(defaults, model)
+    with Client(config=client) as etcd:
+        cache = cache_file_of(core_of(etcd), cache_file)
+        try:
+            releases = _read_active(ReleaseReader(etcd, parts), startup, cache)
+        except EtcdError as error:
+            if is_reload or not is_outage(error):
+                raise
+            releases = _read_offline(error, startup, cache)
     return merged([base, *(releases[each][1] for each in parts if each in releases)])
+
+
+def _read_active(
+    reader: ReleaseReader, startup: StartupRule, cache: ReleaseCacheFile | None
+) -> Releases:
+    releases = reader.read_active()
+    if not startup.accepts(releases):
+        raise SettingsError(startup.rejection(releases, reader.missing_env()))
+    startup.warn_of_unpublished(releases)
+    if cache and releases:
+        try:
+            cache.write(startup.layers, releases)
+        except OSError as error:
+            what = f"settings of {startup.layers[-1]}"
+            events.settings_doubtful(what, f"the cache file cannot be written: {error}")
+    return releases
+
+
+def _read_offline(
+    outage: EtcdError, startup: StartupRule, cache: ReleaseCacheFile | None
+) -> Releases:
+    """Return the cached releases, or none if the defaults may apply. Otherwise, raise."""
+    try:
+        releases = startup.cached(cache)
+    except SettingsError as error:
+        if not startup.allows_defaults:
+            outage.add_note(startup.explain_outage(str(error)))
+            raise outage from None
+        startup.warn_of_fallback("the defaults", f"{outage}; {error}")
+        return {}
+    startup.warn_of_fallback("the cache file", str(outage))
+    return releases
 
 
 def read_secrets(

@@ -18,7 +18,7 @@ class MissingEnvironment:
 
     @property
     def may_be_misspelled(self) -> bool:
-        """Whether to warn. An application with only ``default`` settings runs under any name."""
+        """Whether the application has other environments, one of which may have been meant."""
         has_others = any(env != DEFAULT_ENV for env in self.others)
         return self.layer.env != DEFAULT_ENV and (has_others or bool(self.incomplete))
 

@@ -7,6 +7,7 @@ from typing import (
     Any,
     NewType,
     TypeAliasType,
+    TypeVar,
     Union,
     get_args,
     get_origin,
@@ -50,8 +51,12 @@ def union_members(annotation: Any) -> Iterator[Any]:
     origin = get_origin(annotation)
     if origin is Annotated:
         yield from union_members(get_args(annotation)[0])
-    elif isinstance(origin or annotation, TypeAliasType):
+    elif isinstance(annotation, TypeAliasType):
         yield from union_members(annotation.__value__)
+    elif isinstance(origin, TypeAliasType):
+        given = dict(zip(origin.__type_params__, get_args(annotation), strict=False))
+        for each in union_members(origin.__value__):
+            yield from union_members(given.get(each, each)) if isinstance(each, TypeVar) else [each]
     elif isinstance(annotation, NewType):
         yield from union_members(annotation.__supertype__)
     elif origin in (Union, UnionType):

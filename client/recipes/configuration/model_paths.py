@@ -85,16 +85,29 @@ def _entries(kind: Any, steps: Steps) -> Iterator[tuple[str | int, Any, int]]:
 
 
 def _matching_fields(kind: type[Any], steps: Steps) -> Iterator[tuple[str, Any, int]]:
-    for name, field in _fields(kind).items():
-        for alias in (*aliases(field), name):
-            spelling = alias.path if isinstance(alias, AliasPath) else [alias]
-            if tuple(spelling) == steps[: len(spelling)]:
+    """Yield the field that has the path's first step as its name, then those that read it."""
+    fields, first = _fields(kind), str(steps[0])
+    if first in fields:
+        yield first, fields[first].annotation, 1
+    for name, field in fields.items():
+        for alias in aliases(field):
+            spelling = tuple(alias.path) if isinstance(alias, AliasPath) else (alias,)
+            if spelling == steps[: len(spelling)]:
                 yield name, field.annotation, len(spelling)
-                break
+        # The fields of other classes do not show what an enclosing model's alias generator does.
+        may_be_renamed = first not in fields and not hasattr(kind, "__pydantic_fields__")
+        if may_be_renamed and _letters(name) == _letters(first):
+            yield name, field.annotation, 1
+
+
+def _letters(name: str) -> str:
+    return name.replace("_", "").replace("-", "").lower()
 
 
 def _fields(kind: type[Any]) -> Mapping[str, FieldInfo]:
     """Return the fields of a pydantic model, a dataclass, a TypedDict or a named tuple."""
+    if hasattr(kind, "model_rebuild"):  # Resolve the references to classes that were defined later.
+        kind.model_rebuild(raise_errors=False)
     if hasattr(kind, "__pydantic_fields__"):
         return dict(kind.__pydantic_fields__)
     if not (is_dataclass(kind) or is_typed_dict(kind) or hasattr(kind, "_fields")):

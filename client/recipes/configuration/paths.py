@@ -6,8 +6,9 @@ accepts it.
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum
+from types import BuiltinMethodType, MethodType
 from typing import Any, Final
 lazy import json
 
@@ -21,6 +22,7 @@ ABSENT: Final = object()
 """A missing setting, as opposed to one that is null."""
 
 _PLAIN_NAME: Final = re.compile(r'[^."\[]+')
+_POSITION: Final = re.compile(r"[0-9]{1,9}")
 _STEP: Final = re.compile(r'\.([^."\[]+)|\.("(?:[^"\\]|\\.)*")|\[([0-9]{1,9})\]')
 
 
@@ -60,25 +62,44 @@ def parse_path(path: str) -> Steps:
 
 
 def value_at(settings: Any, steps: Steps) -> Any:
-    """Return the value at a path in mappings, lists and model instances, or ``ABSENT``.
-
-    Raises:
-        InvalidArgument: The path is missing only because it lacks the quotes of a name.
-    """
-    for at, step in enumerate(steps):
-        inner = _child(settings, step)
-        if inner is ABSENT:
-            if isinstance(settings, Mapping):
-                _check_quoting(settings, steps[:at], steps[at:])
-            return ABSENT
-        settings = inner
+    """Return the value at a path in mappings, lists and model instances, or ``ABSENT``."""
+    for step in steps:
+        if (settings := _child(settings, step)) is ABSENT:
+            break
     return settings
+
+
+def check_spelling(settings: Any, steps: Steps) -> None:
+    """Raise InvalidArgument if a path is missing only because of its quotes or brackets."""
+    for at, step in enumerate(steps):
+        if (inner := _child(settings, step)) is not ABSENT:
+            settings = inner
+            continue
+        for first, *rest in _other_readings(steps[at:]):
+            if _child(settings, first) is not ABSENT:
+                meant = path_text((*steps[:at], first, *rest))
+                raise InvalidArgument(
+                    f"the settings have no {path_text(steps)}; write it as {meant}"
+                )
+        return
+
+
+def _other_readings(steps: Steps) -> Iterator[Steps]:
+    """Yield what the steps would be if the first were a position, or the first few one name."""
+    if isinstance(first := steps[0], int):
+        yield str(first), *steps[1:]
+    elif _POSITION.fullmatch(first):
+        yield int(first), *steps[1:]
+    for count in range(1, len(steps) + 1):
+        name = path_text(steps[:count])
+        yield name, *steps[count:]
+        yield name.replace('"', ""), *steps[count:]
 
 
 def _child(value: Any, step: str | int) -> Any:
     if isinstance(step, int):
-        is_present = isinstance(value, list | tuple) and step < len(value)
-        return value[step] if is_present else ABSENT
+        is_list = isinstance(value, Sequence) and not isinstance(value, str | bytes)
+        return value[step] if is_list and step < len(value) else ABSENT
     if not isinstance(value, Mapping):
         return ABSENT if value is None else _attribute(value, step)
     if step in value:
@@ -88,20 +109,12 @@ def _child(value: Any, step: str | int) -> Any:
 
 
 def _attribute(value: Any, name: str) -> Any:
-    # A method, such as str.title, is not a setting.
-    return ABSENT if callable(getattr(type(value), name, None)) else getattr(value, name, ABSENT)
+    extras = getattr(value, "__pydantic_extra__", None) or {}
+    found = extras[name] if name in extras else getattr(value, name, ABSENT)
+    is_method = isinstance(found, MethodType | BuiltinMethodType) and found.__name__ == name
+    return ABSENT if is_method else found
 
 
 def _stored_name(name: Any) -> str:
-    return str(as_text(name.value if isinstance(name, Enum) else name))
-
-
-def _check_quoting(section: Mapping[Any, Any], parents: Steps, missing: Steps) -> None:
-    """Raise InvalidArgument if the first of the missing steps are one name in the section."""
-    for count in range(1, len(missing) + 1):
-        spelled = path_text(missing[:count])
-        for name in (spelled, spelled.replace('"', "")):
-            if name in section:
-                meant = path_text((*parents, name, *missing[count:]))
-                given = path_text((*parents, *missing))
-                raise InvalidArgument(f"the settings have no {given}; write it as {meant}")
+    name = name.value if isinstance(name, Enum) else name
+    return json.dumps(name) if isinstance(name, bool) else str(as_text(name))

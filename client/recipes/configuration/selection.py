@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ...errors import InvalidArgument
-from .paths import ABSENT, Steps, parse_path, path_text, value_at
+from .paths import ABSENT, Steps, check_spelling, parse_path, path_text, value_at
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,15 +33,17 @@ class Selection:
         the setting that it was meant to protect.
         """
         named = self.exclude.union(self.only or ())
-        unknown = sorted(
-            path_text(steps)
-            for steps in named
+        unknown = [
+            steps
+            for steps in sorted(named, key=path_text)
             if value_at(source, steps) is ABSENT and value_at(target, steps) is ABSENT
-        )
+        ]
         if unknown:
+            check_spelling(source, unknown[0])
+            check_spelling(target, unknown[0])
+            names = ", ".join(repr(path_text(steps)) for steps in unknown)
             raise InvalidArgument(
-                f"neither environment defines {', '.join(map(repr, unknown)):.200}; "
-                "use the paths that a diff shows"
+                f"neither environment defines {names:.200}; use the paths that a diff shows"
             )
         parents = {steps[:count] for steps in named for count in range(len(steps))}
 

@@ -5,11 +5,15 @@ Live settings and the integrations with settings libraries share it.
 
 from collections.abc import Container, Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from ...errors import SettingsError
 from ...runtime import events
+from .cache_file import ReleaseCacheFile, Releases
 from .environments import MissingEnvironment
 from .release import Layer
+
+NO_CACHE_FILE: Final = "no cache file is configured"
 
 
 class ReleaseRequired(SettingsError):
@@ -33,17 +37,43 @@ class StartupRule:
 
     def accepts(self, found: Container[Layer]) -> bool:
         """Return whether the application may run on the releases of these layers."""
-        return not self.requires_release or (self._has_env(found) and not self._empty_apps(found))
+        if not self.requires_release:
+            return True
+        return self.layers[-1] in found and not self._empty_apps(found)
 
-    def rejection(self, found: Container[Layer], missing: MissingEnvironment) -> ReleaseRequired:
-        """Return the error for releases that the rule does not accept."""
-        if self._has_env(found):
+    def rejection(self, found: Container[Layer], missing: MissingEnvironment) -> str:
+        """Explain why the rule does not accept the releases."""
+        if self.layers[-1] in found:
             problem = f"nothing is published for {self._layers_of(self._empty_apps(found))}"
         else:
             problem = str(missing)
-        return ReleaseRequired(
-            f"{problem}; check the names, or publish {{}} if it needs no settings"
-        )
+        return f"{problem}; check the names, or publish {{}} if it needs no settings"
+
+    def cached(self, cache: ReleaseCacheFile | None) -> Releases:
+        """Return the releases in a cache file, or raise SettingsError with the reason."""
+        if cache is None:
+            raise SettingsError(NO_CACHE_FILE)
+        try:
+            cached = cache.read(self.layers)
+        except SettingsError as error:
+            raise SettingsError(f"cache file {cache.path} cannot be used: {error}") from None
+        if cached is None:
+            raise SettingsError(f"cache file {cache.path} does not exist yet")
+        releases, warning = cached
+        if not releases or not self.accepts(releases):
+            raise SettingsError(f"cache file {cache.path} lacks a required release")
+        if warning:
+            what = f"settings of {self.layers[-1]}"
+            events.settings_doubtful(what, f"using cache file {cache.path}, but {warning}")
+        return releases
+
+    def explain_outage(self, cache_problem: str) -> str:
+        """Explain why the application cannot start while etcd is down."""
+        advice = ""
+        if cache_problem == NO_CACHE_FILE:
+            options = "cache_file=" if self.requires_release else "cache_file= or defaults="
+            advice = f"; to start without etcd, pass {options}"
+        return f"settings of {self.layers[-1]}: {cache_problem}{advice}"
 
     def warn_of_unpublished(self, found: Container[Layer]) -> None:
         """Log the applications without a release, whose names may be misspelled."""
@@ -54,14 +84,10 @@ class StartupRule:
                 "check the names with `pinwheel settings list`",
             )
 
-    def warn_of_defaults(self, cause: str) -> None:
-        """Log that the application starts on its defaults because of an outage."""
+    def warn_of_fallback(self, fallback: str, cause: str) -> None:
+        """Log what the application runs on because of an outage."""
         own = self.layers[-1]
-        events.settings_fallback(own.app, own.env, f"starting on the defaults: {cause}")
-
-    def _has_env(self, found: Container[Layer]) -> bool:
-        env = self.layers[-1].env
-        return any(layer.env == env and layer in found for layer in self.layers)
+        events.settings_fallback(own.app, own.env, f"using {fallback}: {cause}")
 
     def _empty_apps(self, found: Container[Layer]) -> set[str]:
         published = {layer.app for layer in self.layers if layer in found}

@@ -5,7 +5,7 @@ from typing import Any
 
 from ...errors import InvalidArgument
 from .model_paths import routes
-from .paths import ABSENT, parse_path, value_at
+from .paths import ABSENT, check_spelling, parse_path, value_at
 from .values import is_same
 
 
@@ -32,8 +32,13 @@ class WatchedPath:
         return None if found is ABSENT else found
 
     def _find(self, settings: Any) -> Any:
-        found = (value_at(settings, steps) for steps in self._places or [self._steps])
-        return next((value for value in found if value is not ABSENT), ABSENT)
+        places = self._places or [self._steps]
+        for steps in places:
+            if (found := value_at(settings, steps)) is not ABSENT:
+                return found
+        for steps in places:
+            check_spelling(settings, steps)
+        return ABSENT
 
 
 class Subscription:

@@ -31,7 +31,7 @@ from ...recipes.configuration.release import (
     layers,
     to_json,
 )
-from ...recipes.configuration.startup import ReleaseRequired, StartupRule
+from ...recipes.configuration.startup import NO_CACHE_FILE, ReleaseRequired, StartupRule
 from ...recipes.configuration.subscription import Subscription, WatchedPath
 from ...recipes.configuration.values import (
     DEFAULT_ENV,
@@ -253,16 +253,26 @@ class LiveSettings[M]:
         except EtcdError as error:
             if not is_outage(error):
                 raise
-            cache_problem = self._use_cache_file(is_online=False)
-            if cache_problem and (defaults_problem := self._use_defaults()):
-                advice = "" if self._options.cache_file else "; pass cache_file= to start offline"
-                note = f"{cache_problem}, and {defaults_problem}{advice}"
-                error.add_note(f"settings of {self._own}: {note}")
-                raise
-            self._report_problem(f"{error}; {cache_problem}" if cache_problem else error)
-            if self._source == "defaults":
-                self._options.startup.warn_of_defaults(self._problem)
+            self._begin_offline(error)
             self._poll_in_seconds = self._watch_loop.backoff.next_seconds()
+
+    def _begin_offline(self, outage: EtcdError) -> None:
+        """Load the cache file or the defaults, or else raise the error of the outage."""
+        startup = self._options.startup
+        if not (cache_problem := self._use_cache_file(is_online=False)):
+            self._report_problem(outage)
+            return
+        if not startup.allows_defaults:
+            outage.add_note(startup.explain_outage(cache_problem))
+            raise outage
+        try:
+            self._use({}, "defaults")
+        except SettingsError as error:
+            problem = f"{cache_problem}, and the defaults are invalid: {error}"
+            outage.add_note(f"settings of {self._own}: {problem}")
+            raise outage from None
+        self._report_problem(f"{outage}; {cache_problem}")
+        startup.warn_of_fallback("the defaults", self._problem)
 
     def _begin_on_last_valid(self, error: SettingsError, resolver: SecretResolver) -> None:
         """Load earlier releases from etcd or the cache file, or raise SettingsError."""
@@ -349,13 +359,19 @@ class LiveSettings[M]:
         if releases == self._seen and not self._problem:
             return
         startup = self._options.startup
-        if not startup.accepts(releases):
-            raise startup.rejection(releases, self._reader.missing_env())
+        if not startup.accepts(releases) and not _is_resetting():
+            raise ReleaseRequired(startup.rejection(releases, self._reader.missing_env()))
+        # Like a running instance, a restarted one does not follow an emptied store.
+        starts_empty = self._source is None and not releases
+        if starts_empty and not self._use_cache_file(is_online=True):
+            self._report_problem(f"the releases of {self._own} have disappeared from the store")
+            return
         if self._seen is None:
             startup.warn_of_unpublished(releases)
         self._seen = releases
         self._use(releases, "etcd", resolver)
-        self._write_cache_file(releases)
+        if not starts_empty:
+            self._write_cache_file(releases)
 
     def _write_cache_file(self, releases: Releases) -> None:
         if (cache_file := self._options.cache_file) is not None:
@@ -374,45 +390,26 @@ class LiveSettings[M]:
 
     def _choose(self, layer: Layer, pointer: bytes | None) -> int:
         """Return the release number to use, or 0. Raise SettingsError if the pointer is gone."""
-        if pointer is None and layer in self._releases:
-            isolation = active_isolation()
-            if isolation is None or not isolation.is_resetting:
-                raise SettingsError(f"the releases of {layer} have disappeared from the store")
+        if pointer is None and layer in self._releases and not _is_resetting():
+            raise SettingsError(f"the releases of {layer} have disappeared from the store")
         options = self._options
         return Pointer.from_json(pointer).chosen_by(options.instance, options.labels)
 
     def _use_cache_file(self, *, is_online: bool) -> str:
         """Load the cache file. Return the reason if that fails, otherwise an empty string."""
-        cache_file = self._options.cache_file
-        if cache_file is None:
-            return "no cache file is configured"
+        if (cache_file := self._options.cache_file) is None:
+            return NO_CACHE_FILE
         try:
-            cached = run_blocking(cache_file.read, self._options.layers)
-            if cached is None:
-                return f"cache file {cache_file.path} does not exist yet"
-            releases, warning = cached
-            if not self._options.startup.accepts(releases):
-                return f"cache file {cache_file.path} lacks a required release"
+            releases = run_blocking(self._options.startup.cached, cache_file)
+        except SettingsError as error:
+            return str(error)
+        try:
             numbers = {layer: number for layer, (number, _) in releases.items()}
             if is_online and (aborted := self._reader.aborted(numbers)):
                 raise SettingsError(aborted)
             self._use(releases, "copy")
         except SettingsError as error:
             return f"cache file {cache_file.path} cannot be used: {error}"
-        self._warn(f"using cache file {cache_file.path}, but {warning}" if warning else "")
-        return ""
-
-    def _use_defaults(self) -> str:
-        """Apply the defaults. Return the reason if that fails, otherwise an empty string."""
-        startup = self._options.startup
-        if startup.requires_release:
-            return "defaults cannot replace the release of an environment"
-        if not startup.has_defaults:
-            return "defaults= was not passed"
-        try:
-            self._use({}, "defaults")
-        except SettingsError as error:
-            return f"the defaults are invalid: {error}"
         return ""
 
     def _use(
@@ -540,6 +537,19 @@ class LiveSettings[M]:
         return {f"{self._own.instances}{lease_id:x}": to_json(fields)}
 
 
+def _is_resetting() -> bool:
+    """Return whether ``--etcd-isolate`` is undoing a test, and so deleting its releases."""
+    isolation = active_isolation()
+    return isolation is not None and isolation.is_resetting
+
+
+def cache_file_of(core: RecipeCore, path: PathLike | None) -> ReleaseCacheFile | None:
+    """Return the cache file that a client uses for an application's releases, if any."""
+    path = cache_path(path, is_isolated=uses_test_server(core))
+    namespace = core.full_key(b"").decode(errors="backslashreplace")
+    return None if path is None else ReleaseCacheFile(path, namespace)
+
+
 def new_settings(
     core: RecipeCore,
     app: str,
@@ -558,8 +568,6 @@ def new_settings(
     start_on_last_valid: bool = False,
 ) -> LiveSettings[Any]:
     """Implement :meth:`Client.settings`."""
-    namespace = core.full_key(b"").decode(errors="backslashreplace")
-    path = cache_path(cache_file, is_isolated=uses_test_server(core))
     parts = layers(app, env, inherits)
     requires_release = flag("require_env", require_env) or env != DEFAULT_ENV
     options = SettingsOptions(
@@ -567,7 +575,7 @@ def new_settings(
         model=LiveModel(model, app),
         defaults=read_defaults(defaults, model),
         startup=StartupRule(parts, requires_release, has_defaults=defaults is not None),
-        cache_file=None if path is None else ReleaseCacheFile(path, namespace),
+        cache_file=cache_file_of(core, cache_file),
         instance=environment.current().hostname() if instance is None else instance,
         labels={str(name): str(value) for name, value in (labels or {}).items()},
         resolve=None if resolve is None else check_callback("resolve", resolve),

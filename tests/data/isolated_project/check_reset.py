@@ -53,6 +53,18 @@ def test_settings():
     shop.settings.wait_for(lambda current: current.color == "red", timeout=30)
 
 
+@cache
+def production_settings():
+    return etcd.settings("lazy", env="prod", defaults={"size": 0}, report=False).open()
+
+
+def test_settings_of_an_environment_return_to_their_defaults():
+    if production_settings.cache_info().currsize:
+        assert production_settings().current.size == 0
+    etcd.releases("lazy", env="prod").publish({"size": 1})
+    production_settings().wait_for(lambda current: current.size == 1, timeout=30)
+
+
 def test_cache_files_get_no_test_data(tmp_path):
     etcd.releases("cached").publish({"color": "red"})
     with etcd.settings("cached", cache_file=tmp_path / "cache.json"):

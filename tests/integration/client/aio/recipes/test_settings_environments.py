@@ -85,11 +85,8 @@ def test_pydantic_settings(server, direct):
 
 def test_dynaconf(server, direct, proxy, logged):
     def read(env, **options):
-        return Dynaconf(
-            LOADERS_FOR_DYNACONF=["etcd_pinwheel.client.integrations.dynaconf"],
-            ETCD_FOR_DYNACONF={"app": "shop", "endpoints": [server.endpoint], **options},
-            **({"environments": True, "env": env} if env else {}),
-        ).db
+        arguments = {"environments": True, "env": env} if env else {}
+        return dynaconf_of(server.endpoint, options, **arguments).db
 
     publish(direct)
     local = {"db": "local"}
@@ -103,6 +100,54 @@ def test_dynaconf(server, direct, proxy, logged):
             read(env, **options, **offline)
     assert read(None, defaults=local, **offline) == "local"
     assert logged[-1]["event"] == "settings_fallback"
+
+
+def dynaconf_of(endpoint, options=(), **arguments):
+    return Dynaconf(
+        LOADERS_FOR_DYNACONF=["etcd_pinwheel.client.integrations.dynaconf"],
+        ETCD_FOR_DYNACONF={"app": "shop", "endpoints": [endpoint], **dict(options)},
+        **arguments,
+    )
+
+
+def test_dynaconf_reads_and_requires_the_environment_that_the_user_names(server, direct):
+    publish(direct)
+    assert dynaconf_of(server.endpoint, env="prod").db == "prod"
+    assert dynaconf_of(server.endpoint, force_env="prod").db == "prod"
+    assert dynaconf_of(server.endpoint, environments=True).from_env("prod").db == "prod"
+    with pytest.raises(SettingsError, match=MESSAGE):
+        dynaconf_of(server.endpoint, env="production").get("db")
+
+
+def test_dynaconf_keeps_its_releases_if_a_reload_fails(direct, proxy, tmp_path):
+    publish(direct)
+    (file := tmp_path / "settings.toml").write_text('db = "file"')
+    settings = dynaconf_of(proxy.endpoint, env="prod", settings_files=[str(file)])
+    assert settings.db == "prod"
+    direct.delete_prefix("settings/")
+    with pytest.raises(SettingsError, match="no active release"):
+        settings.reload()
+    assert settings.db == "prod"
+    proxy.refuse()
+    settings.set("ETCD_FOR_DYNACONF.timeout", 0.2)
+    settings.reload()
+    assert (settings.db, settings.get_fresh("db")) == ("prod", "prod")
+
+
+def test_the_integrations_start_from_a_cache_file(server, direct, proxy, tmp_path):
+    def read(client):
+        source = EtcdSettingsSource(
+            BaseSettings, "shop", env="prod", client=client, cache_file=tmp_path / "source"
+        )
+        options = client | {"cache_file": str(tmp_path / "dynaconf")}
+        return source()["db"], dynaconf_of(server.endpoint, options, env="prod").db
+
+    publish(direct)
+    proxy.refuse()
+    offline = {"endpoints": [proxy.endpoint], "timeout": 0.2}
+    with pytest.raises(CallError, match="does not exist yet"):
+        read(offline)
+    assert read({"endpoints": [server.endpoint]}) == read(offline) == ("prod", "prod")
 
 
 def test_a_partial_copy_keeps_a_concurrent_change(direct, monkeypatch):

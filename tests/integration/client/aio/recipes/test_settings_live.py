@@ -59,7 +59,7 @@ def test_settings_follow_their_releases(etcd: Any, direct: Client) -> None:
 
 def test_environments_and_shared_settings(etcd: Any, direct: Client) -> None:
     direct.releases("common").publish({"name": "shared", "log": "info"})
-    direct.releases("billing").publish({"name": "billing"})
+    direct.releases("billing", env="prod").publish({"name": "billing"})
     direct.releases("common", env="prod").publish({"log": "warning"})
     with etcd.settings("billing", env="prod", inherits="common") as settings:
         assert (settings.current.name, settings.current.log) == ("billing", "warning")

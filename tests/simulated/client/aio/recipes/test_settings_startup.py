@@ -23,10 +23,10 @@ def reasons(logged, event):
 @pytest.mark.parametrize(
     ("options", "advice"),
     [
-        ({}, "defaults= was not passed; pass cache_file="),
-        ({"env": "prod"}, "environment; pass cache_file="),
-        ({"env": "prod", "defaults": {"db": "local"}}, "environment; pass cache_file="),
-        ({"require_env": True, "defaults": {"db": "local"}}, "environment; pass cache_file="),
+        ({}, "pass cache_file= or defaults="),
+        ({"env": "prod"}, "pass cache_file=$"),
+        ({"env": "prod", "defaults": {"db": "local"}}, "pass cache_file=$"),
+        ({"require_env": True, "defaults": {"db": "local"}}, "pass cache_file=$"),
         ({"defaults": {"db": 5}}, "the defaults are invalid: db: "),
     ],
 )
@@ -47,7 +47,7 @@ async def test_defaults_without_an_environment_apply_with_a_warning(
             assert (settings.source, settings.current.db) == ("defaults", db)
         await until(lambda: settings.current.db == "published", 60)
     (reason,) = reasons(logged, "settings_fallback")
-    assert reason.startswith("starting on the defaults: ")
+    assert reason.startswith("using the defaults: ")
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ async def test_defaults_without_an_environment_apply_with_a_warning(
         ("shop", {"env": "production"}, "published environments: 'prod'"),
         ("shpo", {"env": "prod"}, "published environments: none"),
         ("common", {"env": "prod"}, "published environments: 'default'"),
-        ("shpo", {"env": "prod", "inherits": "shop"}, "published for shpo/default, shpo/prod;"),
+        ("shpo", {"env": "prod", "inherits": "shop"}, "'shpo' has no active release in 'prod'"),
         ("shop", {"env": "prod", "inherits": "comon"}, "published for comon/default, comon/prod;"),
         ("shop", {"require_env": True}, "no active release in 'default'"),
     ],
@@ -69,12 +69,14 @@ async def test_a_missing_release_stops_startup(etcd_cluster, app, options, probl
             await etcd.settings(app, Settings, defaults={"db": "local"}, **options).open()
 
 
-async def test_an_inherited_release_satisfies_the_environment(etcd_cluster):
-    async with AsyncClient() as etcd:
-        await etcd.releases("common", env="prod").publish({"db": "production"})
-        await etcd.releases("shop").publish({})
-        async with etcd.settings("shop", Settings, env="prod", inherits="common") as settings:
-            assert settings.current.db == "production"
+async def test_an_inherited_release_does_not_stand_in_for_the_environment(etcd):
+    await etcd.releases("common", env="prod").publish({"db": "production"})
+    await etcd.releases("shop").publish({})
+    with pytest.raises(SettingsError, match="'shop' has no active release in 'prod'"):
+        await etcd.settings("shop", Settings, env="prod", inherits="common").open()
+    await etcd.releases("shop", env="prod").publish({})
+    async with etcd.settings("shop", Settings, env="prod", inherits="common") as settings:
+        assert settings.current.db == "production"
 
 
 @pytest.mark.parametrize("options", [{}, {"defaults": {"db": "local"}}])
@@ -100,3 +102,22 @@ async def test_a_cache_file_does_not_bring_back_an_aborted_canary(etcd, tmp_path
     await releases.end_trial(canary.number)
     with pytest.raises(SettingsError, match="release 2 of shop/default is an aborted canary"):
         await etcd.settings("shop", Settings, **options).open()
+
+
+async def test_an_emptied_store_does_not_replace_the_cache_file(etcd, tmp_path):
+    options = {"cache_file": tmp_path / "cache.json"}
+    await etcd.releases("shop").publish({"db": "published"})
+    for source in ("etcd", "copy", "copy"):
+        async with etcd.settings("shop", Settings, **options) as settings:
+            assert (settings.source, settings.current.db) == (source, "published")
+            assert ("have disappeared" in settings.last_error) is (source == "copy")
+        await etcd.delete_prefix("settings/")
+    async with etcd.settings("shop", Settings, **options) as settings:
+        await etcd.releases("shop").publish({"db": "again"})
+        await until(lambda: settings.current.db == "again", 1)
+
+
+async def test_an_empty_cache_file_is_no_choice_of_defaults(etcd_cluster, etcd, tmp_path):
+    (cache_file := tmp_path / "cache.json").write_text('{"layers": ["shop/default"]}')
+    with outage(etcd_cluster), pytest.raises(CallError, match="lacks a required release"):
+        await etcd.settings("shop", Settings, cache_file=cache_file).open()

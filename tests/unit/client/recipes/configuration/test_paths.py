@@ -8,10 +8,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import AliasPath, AnyUrl, BaseModel, Field, RootModel
+from pydantic.alias_generators import to_camel
 from pydantic_settings import BaseSettings
 
 from etcd_pinwheel import InvalidArgument
 from etcd_pinwheel.client.recipes.configuration.model import model_adapter
+from etcd_pinwheel.client.recipes.configuration.model_paths import types_at
 from etcd_pinwheel.client.recipes.configuration.paths import parse_path, path_text
 from etcd_pinwheel.client.recipes.configuration.selection import Selection
 from etcd_pinwheel.client.recipes.configuration.subscription import WatchedPath
@@ -64,6 +66,26 @@ def test_a_path_without_its_quotes_names_the_right_one(name, written, meant):
     assert str(watching.value).endswith(f"write it as {meant}")
 
 
+def test_a_position_needs_its_brackets():
+    with pytest.raises(InvalidArgument, match=r"write it as rules\[0\]\.weight"):
+        WatchedPath(Section, "rules.0.weight").check(Section({"rules": [{"weight": 1}]}))
+
+
+def test_a_dotted_and_a_nested_setting_can_both_be_excluded():
+    source, target = {"a.b": 1}, {"a": {"b": 2}}
+    assert Selection.of(None, ['"a.b"', "a.b"]).apply(source, target) == target
+
+
+@dataclass
+class Plain:
+    pool_size: int = 1
+
+
+class Generated(BaseModel, alias_generator=to_camel, extra="allow"):
+    main_db: Plain = Plain()
+    flags: dict[bool, int] = {}
+
+
 class Color(Enum):
     RED = "red"
 
@@ -111,6 +133,9 @@ class Variables(BaseSettings, env_prefix="SHOP_", env_nested_delimiter="__"):
         (Model, {"url": "http://a/"}, "url.host", "a"),
         (Model, {"ports": {"80": "web"}}, "ports.80", "web"),
         (Model, {"colors": {"red": 1}}, "colors.red", 1),
+        (Generated, {"mainDb": {"poolSize": 2}}, "mainDb.poolSize", 2),
+        (Generated, {"schema": "v2"}, "schema", "v2"),
+        (Generated, {"flags": {"true": 1}}, "flags.true", 1),
         (Variables, {"shop_port": "80"}, "shop_port", 80),
         (Variables, {"shop_model": {"url": "http://a/"}}, "shop_model.url", AnyUrl("http://a/")),
     ],
@@ -132,3 +157,26 @@ def test_a_path_that_the_model_cannot_have_is_rejected(path):
 
 def test_booleans_in_a_list_differ_from_numbers():
     assert differences({"a": [1, {"b": 0}]}, {"a": [1, {"b": False}]})
+
+
+@pytest.mark.filterwarnings("ignore:Field name")
+def test_a_field_may_shadow_a_method_of_the_model():
+    class Database(BaseModel):
+        schema: str
+
+    assert WatchedPath(Database, "schema").value(Database(schema="v2")) == "v2"
+
+
+type Optional[T] = T | None
+
+
+class Early(BaseModel):
+    late: "Late"
+
+
+class Late(BaseModel):
+    ssl: Optional[bool]
+
+
+def test_types_are_found_behind_forward_references_and_generic_aliases():
+    assert types_at(Early, ("late", "ssl")) == [bool, type(None)]
