@@ -49,6 +49,38 @@ def write_private(path: Path, data: bytes) -> None:
         file.write(data)
 
 
+def overwrite(path: Path, data: bytes) -> None:
+    """Write a file that the user named, like :func:`write_private`. Raises OSError.
+
+    The file stays the same one, so it may be a link, a mount or a pipe, and keeps its mode and
+    owner. It is left unchanged if the data does not fit. Standard output is never truncated.
+    """
+    is_new = not os.path.lexists(path)
+    old_size = path.stat().st_size if path.is_file() else 0
+    try:
+        # Appending shows that there is room before the old contents are given up.
+        with open(path, "ab", opener=create_private) as file:
+            file.write(data)
+    except BaseException:
+        with suppress(OSError):
+            if is_new:
+                path.unlink()
+            else:
+                os.truncate(path, old_size)
+        raise
+    if old_size and not _is_output(path):
+        write_private(path, data)
+
+
+def _is_output(path: Path) -> bool:
+    """Return whether this process's standard output or standard error is redirected to a file."""
+    for descriptor in (1, 2):
+        with suppress(OSError):
+            if os.path.samestat(path.stat(), os.fstat(descriptor)):
+                return True
+    return False
+
+
 def move(source: Path, target: Path) -> None:
     """Rename ``source`` over ``target`` atomically.
 

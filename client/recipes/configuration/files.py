@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from ....base.extras import install
-from ....base.files import write_atomically
+from ....base.files import overwrite
 from ....base.text.limits import MAX_FILE_BYTES
 from ....base.text.nesting import TooDeep, check_depth
 from ....base.text.text_files import UndecodableText, decode_text, encoding_of, paste_hint
@@ -160,7 +160,7 @@ def write_settings(values: Mapping[str, Any], path: PathLike, options: FileOptio
             text, warnings = encode_settings(values, file_format)
         except Unrepresentable as error:
             raise ValueError(f"{error}; save as .yaml or .json instead") from None
-    _write_private(file, text.encode())  # A shell would keep the CR of Windows line endings.
+    overwrite(file, text.encode())  # A shell would keep the CR of Windows line endings.
     return warnings
 
 
@@ -229,17 +229,6 @@ def _errors_naming(file: Path) -> Generator[None]:
         raise  # The problem is in an argument, not in the file.
     except ValueError as error:
         raise InvalidArgument(f"{file}: {error}") from None
-
-
-def _write_private(file: Path, data: bytes) -> None:
-    """Write a file with mode 0600, because settings may hold secrets. Raises OSError."""
-    if file.exists() and not file.is_file():  # A pipe or a device must not be replaced.
-        file.write_bytes(data)
-        return
-    try:
-        write_atomically(file.resolve(), data)
-    except OSError as error:  # It names the temporary file.
-        raise OSError(error.errno, error.strerror, str(file)) from None
 
 
 def _load(path: PathLike, options: FileOptions) -> dict[str, Any]:

@@ -7,26 +7,44 @@ import sys
 import pytest
 
 from etcd_pinwheel import load_settings, save_settings
+from etcd_pinwheel.base.files import overwrite
 from tests.support.plugins.skips import not_applicable
 
 pytestmark = not_applicable(sys.platform == "win32", "Windows has no file modes")
 
 
-@pytest.mark.parametrize("exists", [False, True])
-def test_the_file_is_private_before_it_has_its_name(tmp_path, monkeypatch, exists):
-    file, modes, replace = tmp_path / "a.json", [], os.replace
-    if exists:
-        file.touch()
-        file.chmod(0o644)
+def test_a_new_file_is_private(tmp_path):
+    save_settings({"password": "hunter2"}, file := tmp_path / "a.json")
+    assert stat.S_IMODE(file.stat().st_mode) == 0o600
 
-    def record(source, target):
-        modes.append(stat.S_IMODE(os.stat(source).st_mode))
-        replace(source, target)
 
-    monkeypatch.setattr(os, "replace", record)
-    save_settings({"password": "hunter2"}, file)
-    assert (modes, stat.S_IMODE(file.stat().st_mode)) == ([0o600], 0o600)
-    assert list(tmp_path.iterdir()) == [file]
+def test_an_existing_file_is_rewritten_in_place(tmp_path):
+    (file := tmp_path / "a.json").write_text("x" * 100)
+    before = file.stat()
+    save_settings({"a": 1}, file)
+    assert load_settings(file) == {"a": 1}
+    assert (file.stat().st_ino, file.stat().st_mode) == (before.st_ino, before.st_mode)
+
+
+@pytest.mark.parametrize("old", [None, "{}"])
+def test_a_save_that_does_not_fit_changes_nothing(tmp_path, old):
+    resource = pytest.importorskip("resource")
+    file, limits = tmp_path / "a.json", resource.getrlimit(resource.RLIMIT_FSIZE)
+    if old:
+        file.write_text(old)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (100_000, limits[1]))
+    try:
+        with pytest.raises(OSError, match="too large"):
+            overwrite(file, bytes(200_000))
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, limits)
+    assert (file.read_text() if file.exists() else None) == old
+
+
+def test_redirected_output_is_kept(capfd):
+    os.write(1, b"before\n")
+    save_settings({"a": "1"}, "/dev/stdout", format="env")
+    assert capfd.readouterr().out == "before\nA='1'\n"
 
 
 def test_a_symlink_is_followed(tmp_path):
