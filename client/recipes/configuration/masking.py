@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final, Protocol
 
-from .secret_names import name_of
+from .secret_names import AUTH_VALUE, name_of
 
 type Span = tuple[int, int]
 type Cover = Callable[[str], str]
@@ -25,13 +25,14 @@ PAIR_VALUES: Final = ("value", "parametervalue")
 
 _SECRET_FORMAT: Final = re.compile(
     r"-----BEGIN [A-Z ]{0,20}PRIVATE KEY[A-Z ]{0,10}-----(?s:(.*?))(?:-----END|\Z)"
-    # The password in a URL may have a slash, but a web address may have a port and an @ in its path
-    r"|(?:(?<!http)(?<!https)://[^\s:/\"'\[]*+:|://[^\s:/\"'\[]*+:(?![0-9]++/))"
+    # The password in a URL may have a slash, but a port may be followed by a path with an @
+    r"|://[^\s:/\"'\[]*+:(?![0-9]{2,5}(?:/|\?\w++=|,[\w.-]++:[0-9]))"
     r"((?:(?!://)[^\s\"'])+)@"
-    r"|://([0-9a-f]{32,64})@"  # a key as the user of a URL, as in a Sentry DSN
+    r"|://(?=[A-Za-z_-]*+[0-9])([\w-]{20,}+)@"  # a token as the user of a URL, as in a Sentry DSN
     r"|:([^\s:/\"']{1,500})@(?:tcp|unix)\("  # the password in a Go MySQL DSN
     r"|(?:hooks\.slack\.com/services|discord\.com/api/webhooks|/open-apis/bot/v2/hook)/([\w/-]+)"
     r"|\bBearer ([\w.~+/=-]{20,})"
+    rf"|(?<![A-Za-z])(?i:auth)\\?[\"']? ?[:=] ?\\?[\"']?({AUTH_VALUE})"  # as Docker stores it
     r"|\blogin \S{1,200}+ password (\S+)"  # .netrc
     r"|(?<![\w-])("
     r"eyJ[\w-]{8,}+\.[\w-]{8,}+\.[\w-]*"  # a JWT
@@ -69,6 +70,7 @@ _JSON_SCALAR: Final = re.compile(r"[^\s,}\]]*")
 _DELIMITED_WORD: Final = re.compile(r"\w++(?=, |\}| ++#)")
 """A value in YAML's flow style, or before a comment."""
 _SHELL_WORD: Final = re.compile(r"[^\s\"']*")
+_REST_OF_WORD: Final = re.compile(r"[^\s,;}\]\"'\\<][^\s\"']*")
 _BLOCK_START: Final = re.compile(r"(?:[|>][+-]?)?[ \t]*+\r?\n")
 _LINE: Final = re.compile(r"[^\r\n]*")
 _BRACKET: Final = re.compile(r'"(?:[^"\\]|\\.?)*+"?|[\[\]{}]')
@@ -206,7 +208,9 @@ def _content_span(text: str, tag: re.Match[str]) -> Span:
 def _value_span(text: str, assignment: re.Match[str]) -> Span:
     start = assignment.end()
     if text.startswith(("{", "["), start):
-        return start, _closing_bracket(text, start)
+        end = _closing_bracket(text, start)
+        rest = _REST_OF_WORD.match(text, end)  # A password may start with brackets.
+        return start, rest.end() if rest else end
     if block := _BLOCK_START.match(text, start):
         return _indented_block(text, assignment.start(), block.end())
     is_json = text.startswith('"', assignment.end(1))

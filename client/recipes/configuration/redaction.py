@@ -94,7 +94,8 @@ class Quotes:
 
         A comment or an instance's error may quote a secret that is in no release.
         """
-        return covered(message, [*self.spans(message), *secret_spans(message, is_message=True)])
+        known = (span for span in self.spans(message) if not _is_coincidence(message, *span))
+        return covered(message, [*known, *secret_spans(message, is_message=True)])
 
     def spans(self, text: str) -> Iterator[Span]:
         """Yield where a text has the known secrets."""
@@ -165,6 +166,13 @@ def _members(container: Any, name: Name) -> Iterator[tuple[str | int, object, Na
         yield position, inner, flag if flag.is_secret and not is_flag else name
         takes_value = is_flag and _FLAG.fullmatch(inner)
         flag = name_of(inner) if takes_value else Name()
+
+
+def _is_coincidence(message: str, start: int, end: int) -> bool:
+    """Return whether part of a message is a short word or number that is not cited as a value."""
+    text = message[start:end]
+    is_common = len(text) < MIN_DISTINCTIVE_LENGTH and (text.isalpha() or text.isdigit())
+    return is_common and not message.endswith(("'", '"', "=", ": "), 0, start)
 
 
 def _copy(value: Any) -> Any:

@@ -35,9 +35,11 @@ _ORDINARY_KEY: Final = re.compile(
     r"|index|item|items|label|labels|lock|lookup|map|message|meta|metadata|object|order"
     r"|parameter|parent|partition|primary|project|pub|public|publishable|queue|range|redis|ref"
     r"|routing|row|selector|shard|sharding|shortcut|site|sort|tag|tags|taints|time|tolerations"
-    r"|topology|unique"
+    r"|topology|unique|correlation|election|feature|flag|join|leader|trace|translation"
 )
 """A word after which ``key`` is an identifier or is public, as in ``partition_key``."""
+_VARIANT: Final = re.compile(r"dev|live|new|old|prod|production|sandbox|staging|test|v")
+"""A last word that tells two keys apart, as in ``stripe_key_live``."""
 _COLLECTION: Final = re.compile(
     rf"(?:\bsecrets|passwords|credentials|\btokens|(?:{_KEY_KINDS}) ?keys|^secret)$"
 )
@@ -58,7 +60,9 @@ _COMPONENT: Final = re.compile(r"bucket|cache|manager|reset|server|service")
 _NEVER_SECRET: Final = re.compile(
     rf"(?i)\s*+(?:true|false|yes|no|on|off|null|none|\{{\}}|\[\]|{SECRET}\S*+|)\s*+"
 )
-_AMOUNT: Final = re.compile(r"\s*+[0-9]{1,9}[a-z]{0,2}\s*+")
+_AMOUNT: Final = re.compile(r"\s*+[0-9]{1,9}(?:\.[0-9]++)?[a-z]{0,2}\s*+")
+AUTH_VALUE: Final = r"(?!(?:[A-Z_-]++|[A-Za-z][a-z_-]*+)(?![\w+/=]))[\w+/-]{8,}+={0,2}+(?![.:])"
+"""A credential under the name ``auth``, which may also hold a method or an address."""
 
 
 class Name(NamedTuple):
@@ -86,7 +90,9 @@ class Name(NamedTuple):
 
     def hides(self, text: str) -> bool:
         """Return whether a value with this name is secret as a whole."""
-        if not self.is_secret or is_never_secret(text):
+        if not self.is_secret:
+            return self.last_word == "auth" and re.fullmatch(AUTH_VALUE, text) is not None
+        if is_never_secret(text):
             return False
         return not (self.is_quantity and _AMOUNT.fullmatch(text))
 
@@ -94,19 +100,23 @@ class Name(NamedTuple):
         is_etcd_key = is_after_slash and words == ["key"]  # as in my/key
         if words[0].startswith("key") and self.last_word:  # api.key is one name
             words = [self.last_word, *words]
+        if words[-2:-1] == ["key"] and _VARIANT.fullmatch(words[-1]):
+            words = words[:-1]
         text, last = _ORDINARY_PASS.sub("", " ".join(words)), words[-1]
         has_secret_word = bool(_SECRET_WORD.search(text) or _PASS.search(text))
         ends_in_key = last == "key" and len(words) > 1 and not is_etcd_key
         is_key = ends_in_key and not _ORDINARY_KEY.fullmatch(words[-2])
-        describes = bool(_ATTRIBUTE.fullmatch(last))
+        # Vault's secret ID is the password of a role.
+        describes = bool(_ATTRIBUTE.fullmatch(last)) and words[-2:] != ["secret", "id"]
 
         holds_secret = (has_secret_word or is_key or self.is_secret_section) and not describes
         opens_section = has_secret_word and not describes and not _COMPONENT.fullmatch(last)
         opens_collection = has_secret_word and bool(_COLLECTION.search(text))
+        inherits_quantity = self.is_quantity and not (has_secret_word or is_key)  # tokens.input
         return Name(
             is_secret=self.is_collection or holds_secret,
             last_word=last,
-            is_quantity=text == "tokens" or bool(_QUANTITY.fullmatch(last)),
+            is_quantity=inherits_quantity or text == "tokens" or bool(_QUANTITY.fullmatch(last)),
             is_secret_section=self.is_secret_section or opens_section,
             is_collection=self.is_collection or opens_collection,
         )

@@ -29,7 +29,8 @@ from etcd_pinwheel.client.recipes.configuration.redaction import looks_secret
         "secrets/payment-service",
         "token-service/db/password",
         "token_prod.txt",
-        *("secrets/db_url", "secrets/id", "secret/shop/name", "api_keys.header", "tokens/ci"),
+        *("secrets/db_url", "secrets/id", "secret/shop/name", "api_keys.header"),
+        *("VAULT_SECRET_ID", "STRIPE_KEY_LIVE", "signing_key_v2"),
         *("stripe_key", "openai.key", "dbpass", "DBPWD", "db_pw", "masterauth"),
     ],
 )
@@ -110,8 +111,11 @@ def test_a_nested_secret_is_found():
         ("host db\npassword %\nport 1", "abc"),
         ("machine db login ann password %", "abc"),
         ("postgres://u:%@h/db", "pw/ab"),
-        ("postgres://u:%@h/db", "123/a@b"),
+        ("postgres://u:%@h/db", "1/a@b"),
         ("https://u:%@h/db", "pw/" + "x" * 600),
+        ("https://%@github.com/shop", "made-up-token-0123456789"),
+        ('{"auths": {"r": {"auth": "%"}}}', "dXNlcjpwYXNz"),
+        ("password=% port=1", "[ab]rest"),
         ("smtp://ann@example.com:%@mail", "abc"),
     ],
 )
@@ -129,6 +133,11 @@ def test_only_the_secret_in_a_text_is_masked(template, secret):
         "token_ttl:\n  admin: 60\n",
         "-----BEGIN CERTIFICATE-----\nabc\n-----END CERTIFICATE-----",
         "redis://a:6379,redis://ann@b",
+        "oci://registry:5000/app@sha256:abcd",
+        "postgres://h:5432/db?user=app@server",
+        "mongodb://a:27017,b:27017/?appName=ann@b",
+        "https://h:8443?email=ann@example.com",
+        "https://ann@example.com/shop.git",
         "Password rotation",
         "docker login --password-stdin registry; psql --no-password shop --token --port 1",
         '[{"name": "DB_PASSWORD", "valueFrom": {}}, {"value": "1", "name": "PORT"}]',
@@ -152,7 +161,16 @@ def test_masking_never_adds_anything_but_dots(text):
     assert all(character in remaining for character in mask("a", text).replace(DOTS, ""))
 
 
-@pytest.mark.parametrize("name", ["tokens", "secrets.rotation_days", "tokens/limit"])
+@pytest.mark.parametrize(
+    "name", ["tokens", "secrets.rotation_days", "tokens/limit", "tokens.input"]
+)
 def test_an_amount_is_not_a_secret(name):
     assert not looks_secret(name, 100)
     assert looks_secret(name, ["hunter2"])
+
+
+def test_the_value_of_auth_decides():
+    assert looks_secret("redis.auth", "Madeup77")
+    for value in ("oauth2", "client_credentials", "SASL_PLAINTEXT", "http://auth1:8080"):
+        assert not looks_secret("redis.auth", value)
+        assert mask("config", f"auth: {value}") == f"auth: {value}"

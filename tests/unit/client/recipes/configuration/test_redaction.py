@@ -114,3 +114,9 @@ def test_a_message_keeps_all_but_its_secrets(message, masked):
         [{"url": "postgres://a:hunter2@db", "token": f"{'ab' * 50}c"}]
     )
     assert quotes.mask(message) == (masked or message)
+
+
+def test_a_short_word_or_number_is_masked_only_where_a_comment_cites_it():
+    quotes = SettingsMask(None).quotes([{"password": 3, "s3_key": "prod"}])
+    assert quotes.mask("3 replicas in prod") == "3 replicas in prod"
+    assert quotes.mask("'prod' is weak: 3") == f"'{DOTS}' is weak: {DOTS}"
