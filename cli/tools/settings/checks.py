@@ -49,8 +49,8 @@ class Checks:
 class _MaskingModel(StoredModel):
     """A model whose errors have no secrets, although a validator may quote any value."""
 
-    def __init__(self, model: type[Any] | None) -> None:
-        super().__init__(model or dict)
+    def __init__(self, model: type[Any]) -> None:
+        super().__init__(model)
         self._mask = SettingsMask(model)
 
     def check(self, values: Mapping[str, Any]) -> None:
@@ -65,7 +65,8 @@ class CheckedReleases(Releases):
 
     def __init__(self, session: Session, app: str, env: str, checks: Checks) -> None:
         wants_json(session.out)  # reject an unsupported format before changing anything
-        model = _MaskingModel(checks.masking.model)
+        kind = checks.masking.model or dict
+        model = StoredModel(kind) if checks.masking.shows_secrets else _MaskingModel(kind)
         defaults = read_defaults(checks.defaults, checks.masking.model)
         super().__init__(core_of(session.etcd), app, env, checks.inherits, defaults, model)
         self._dry_run = checks.dry_run

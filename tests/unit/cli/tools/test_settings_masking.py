@@ -82,6 +82,10 @@ def test_a_diff_marks_a_changed_secret(pinwheel, etcd_client):
 def test_a_validator_cannot_quote_a_secret(pinwheel):
     done = pinwheel("settings", "publish", "shop", "bad.json", "--env", "test", *MODEL)
     assert f"url: Value error, cannot use '{DOTS}'" in done.err
+    done = pinwheel(
+        "settings", "publish", "shop", "bad.json", "--env=test", *MODEL, "--show-secrets"
+    )
+    assert "cannot use 'hunter5'" in done.err
 
 
 def test_the_error_of_an_instance_is_masked(pinwheel, etcd_client):
