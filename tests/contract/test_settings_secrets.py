@@ -50,7 +50,7 @@ def test_a_reference_can_be_replaced_with_another_value(releases, current):
 
 def test_a_text_that_etcd_holds_already_can_stay(etcd):
     releases = etcd.releases("shop")
-    releases.publish({"host": "secret://host", "replica": "db-1.prod"})
+    releases.publish({"token": "secret://host", "replica": "db-1.prod"})
     with etcd.settings("shop", resolve=lambda _: "db-1.prod"):
         releases.publish({**releases.current().values, "pool": 10})
         releases.publish({"host": "secret://host"})

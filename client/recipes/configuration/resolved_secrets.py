@@ -1,10 +1,11 @@
 """Recognition of the secrets that this process has resolved, so that it never stores one.
 
-Secrets are recognized by their text, which survives copying and serialization. A secret is found in
-any name or value, as part of a longer text, and in URL, JSON or Base64 encoding.
+Secrets are recognized by their text, which survives copying and serialization:
 
-An *ordinary* text such as ``admin`` or ``5432`` also occurs by coincidence. It counts as a secret
-only in the setting that it was resolved for, or in the position of a password.
+- A *credential*, such as a password or a token, is found in any name or value, as part of a longer
+  text, and in URL, JSON or Base64 encoding. A weak one such as ``admin`` also occurs by
+  coincidence, so it is found only in the position of a password.
+- Every resolved value, also a host or user name, is found in the setting that it was resolved for.
 """
 
 import dataclasses
@@ -13,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from contextlib import suppress
 from itertools import chain
-from typing import Any, Final, get_origin
+from typing import Any, Final, NamedTuple
 lazy import binascii
 lazy import json
 lazy from urllib.parse import unquote, unquote_plus
@@ -23,12 +24,19 @@ from ...timestamps import as_text
 from .fingerprints import HEAD_LENGTH, Fingerprints
 from .paths import ABSENT, Steps, path_text, value_at
 from .values import SECRET, is_reference
+lazy from .masking import secret_spans
 lazy from .model_paths import routes
 lazy from .redaction import Quotes
 lazy from .secret_names import name_of
 
-_ORDINARY: Final = re.compile(rf"(?s).{{,{HEAD_LENGTH - 1}}}|[a-z]{{,9}}")
-"""A very short text, or a lowercase word such as ``postgres`` or ``localhost``."""
+_WORD: Final = r"[A-Za-z][a-z]{0,11}"
+_WEAK: Final = re.compile(rf"(?s).{{,{HEAD_LENGTH - 1}}}|{_WORD}")
+"""A very short text, or one word such as ``postgres``."""
+_ORDINARY: Final = re.compile(
+    rf"{_WEAK.pattern}|{_WORD}(?:[-_ ](?:{_WORD}|[0-9]{{1,2}}))+"
+    rf"|(?:[a-z]+://|[a-z.]+@)?(?:{_WORD}|[a-z0-9-]++(?:\.[a-z0-9-]++)+)(?::[0-9]+)?"
+)
+"""A weak text, words such as ``billing_app`` or ``eu-west-1``, or the address of a host."""
 _PASSWORD_IN_TEXT: Final = re.compile(
     r":([^\s:/@]+)@"
     r"|(?i:pass(?:word|wd|phrase)?|pwd|secret|token)[\"']? ?[=:] ?[\"']?([^\s\"',;&}]+)"
@@ -40,73 +48,113 @@ _MASK: Final = "*" * 10
 _JSON_ESCAPES: Final = re.compile(r'(?:\\(?:u[0-9a-fA-F]{4}|["\\/bfnrt]))+')
 _BASE64: Final = re.compile(r"[A-Za-z0-9+/]{8,}")
 _FROM_URL_SAFE: Final = str.maketrans("-_", "+/")
+_ANY_APP: Final = object()
+
+
+class _Resolved(NamedTuple):
+    """An innermost value of a secret."""
+
+    steps: Steps
+    value: Any
+    is_part: bool
+    """Whether it has a name inside a structured secret, such as ``{"username": ...}``."""
+
+    @property
+    def is_credential(self) -> bool:
+        """Whether the text is secret wherever it appears."""
+        text, name = _text(self.value), "".join(_names(self.steps)[-1:])
+        if name_of(name).hides(text):
+            return True
+        if self.is_part:
+            return name.lower() == "key" or bool(secret_spans(text))
+        return _ORDINARY.fullmatch(text) is None
 
 
 class ResolvedSecrets:
-    """The fingerprints of the most recently resolved secrets."""
+    """The fingerprints of the most recently resolved secrets.
+
+    In all methods, ``app`` is the application that the settings belong to, or None if unknown.
+    """
 
     def __init__(self) -> None:
-        self._texts = Fingerprints()
+        self._credentials = Fingerprints()
         self._places = Fingerprints()
-        """Each ordinary text with its setting, and each section that is one secret."""
+        """Each text with its application and setting, and each section that is one secret."""
 
     def __bool__(self) -> bool:
-        return bool(self._texts)
+        return bool(self._places)
 
-    def record(self, values: Mapping[str, Any], secrets: Mapping[str, Any]) -> None:
+    def record(
+        self,
+        values: Mapping[str, Any],
+        secrets: Mapping[str, Any],
+        model: Any = dict,
+        app: str | None = None,
+    ) -> None:
         """Record the secrets, given by name, that the references in ``values`` resolve to."""
-        for steps, secret in _resolved_leaves(values, secrets):
-            self._add(steps, secret)
-            # The rest of a connection string may change, and leave the password as it was.
-            for password in _passwords(_text(secret)):
-                self._add(steps, unquote(password))
-        for steps, secret in _references(values, secrets):
-            if isinstance(secret, Mapping):
-                self._places.add(_place(steps))
+        for start, secret in _references(values, secrets):
+            for steps in _spellings(model, start):
+                # Publishing the mask would replace the reference with asterisks.
+                self._add_in_place(app, steps, _MASK)
+                if isinstance(secret, Mapping):
+                    self._places.add(_place(steps))
+            for found in _parts(secret, start):
+                for steps in _spellings(model, found.steps):
+                    self._add(app, found._replace(steps=steps))
+                # The rest of a connection string may change, and leave the password as it was.
+                for password in _passwords(_text(found.value)):
+                    self._add_credential(unquote(password))
 
     def record_converted(
-        self, values: Mapping[str, Any], secrets: Mapping[str, Any], model: Any, loaded: Any
+        self,
+        values: Mapping[str, Any],
+        secrets: Mapping[str, Any],
+        model: Any,
+        app: str | None,
+        loaded: Any,
     ) -> None:
-        """Record what a model has made of the secrets, such as a decoded or renamed value."""
+        """Record what a model has made of the secrets, such as a decoded value."""
         # A validator may reorder a list, and so put a plain value in the position of a secret.
         plain = {_text(value) for _, value in _leaves(values)}
-        for steps, secret in _resolved_leaves(values, secrets):
-            for route in routes(model, steps):
-                self._add(route.steps, secret)
-                if hasattr(get_origin(route.kind) or route.kind, "get_secret_value"):
-                    # Publishing the mask would replace the secret with asterisks.
-                    self._add_in_place(steps, _MASK)
-                    self._add_in_place(route.steps, _MASK)
-                with suppress(InvalidArgument):
-                    for inner, value in _leaves(value_at(loaded, route.steps), route.steps):
-                        if _text(value) not in plain:
-                            self._add(inner, value)
+        for start, secret in _references(values, secrets):
+            for given in _parts(secret, start):
+                for route in routes(model, given.steps):
+                    with suppress(InvalidArgument):
+                        converted = value_at(loaded, route.steps)
+                        for found in _parts(converted, route.steps, is_part=given.is_part):
+                            if found.value is not ABSENT and _text(found.value) not in plain:
+                                self._add(app, found)
 
-    def is_in(self, values: Any) -> bool:
+    def is_in(self, values: Any, app: str | None = None) -> bool:
         """Return whether settings hold a resolved secret."""
-        return self._find(values, {}) is not None
+        return self._find(values, app, {}) is not None
 
     def may_be_quoted(self, message: str, settings: Iterable[Any]) -> bool:
         """Return whether a message has any resolved secret, or a part of one in these settings."""
-        search = self._texts.searcher()
+        search = self._credentials.searcher()
         leaves = [(steps, _text(value)) for each in settings for steps, value in _leaves(each)]
         # A parser may quote only the part that it could not read.
         parts = {
             text[start : start + HEAD_LENGTH]
             for steps, text in leaves
-            if search(text) or self._is_whole_value(_names(steps), text)
+            if search(text) or self._is_whole_value(None, _names(steps), text)
             for start in range(max(len(text) - HEAD_LENGTH, 0) + 1)
         }
         return any(Quotes(parts).spans(message)) or self._is_in_text(message, search)
 
     def check_absent(
-        self, values: Any, *, published: Mapping[str, Any] | None = None, action: str = "published"
+        self,
+        values: Any,
+        app: str | None = None,
+        *,
+        published: Mapping[str, Any] | None = None,
+        action: str = "published",
     ) -> None:
         """Raise InvalidArgument if settings hold a resolved secret.
 
         The names and values in ``published`` may stay, because etcd has them already.
         """
-        steps = self._find(values, published or {})
+        steps = self._find(values, app, published or {})
         if steps is not None:
             raise InvalidArgument(
                 f"nothing was {action}: {path_text(steps) or 'a name'} holds a resolved secret, "
@@ -117,7 +165,7 @@ class ResolvedSecrets:
     def check_arguments(self, **arguments: object) -> None:
         """Raise InvalidArgument if a stored argument, such as a comment, holds a secret."""
         for name, value in arguments.items():
-            if self.is_in([value]):
+            if self.is_in({name: value}):
                 raise InvalidArgument(
                     f"nothing was changed: {name} holds a resolved secret, which would be stored "
                     "in plaintext; leave the secret out"
@@ -125,25 +173,32 @@ class ResolvedSecrets:
 
     def clear(self) -> None:
         """Forget all secrets."""
-        self._texts.clear()
+        self._credentials.clear()
         self._places.clear()
 
-    def _add(self, steps: Steps, secret: Any) -> None:
-        text = _text(secret)
-        if _ORDINARY.fullmatch(text) is None:
-            self._texts.add_searchable(text)
+    def _add(self, app: str | None, found: _Resolved) -> None:
+        text = _text(found.value)
+        if text or found.is_part:  # The name of a part may be the secret.
+            self._add_in_place(app, found.steps, text)
+            self._add_in_place(app, found.steps, _MASK)
+        if found.is_credential:
+            self._add_credential(text)
+
+    def _add_credential(self, text: str) -> None:
+        if _WEAK.fullmatch(text) is None:
+            self._credentials.add_searchable(text)
         elif text:
-            self._add_in_place(steps, text)
+            self._credentials.add(text)
 
-    def _add_in_place(self, steps: Steps, text: str) -> None:
-        self._texts.add(text)
-        self._places.add((_place(steps), text))
+    def _add_in_place(self, app: str | None, steps: Steps, text: str) -> None:
+        for owner in (app, _ANY_APP):
+            self._places.add((owner, _place(steps), text))
 
-    def _find(self, values: Any, published: Mapping[str, Any]) -> Steps | None:
+    def _find(self, values: Any, app: str | None, published: Mapping[str, Any]) -> Steps | None:
         """Return the path of the first setting with a secret. The path itself contains none."""
-        if not self._texts:
+        if not self:
             return None
-        search = self._texts.searcher()
+        search = self._credentials.searcher()
         leaves = [(steps, _text(value)) for steps, value in _leaves(values)]
         texts = {text for _, text in leaves if not is_reference(text)}
         names = _names(tuple(set(chain.from_iterable(steps for steps, _ in leaves))))
@@ -152,8 +207,6 @@ class ResolvedSecrets:
         if not self._is_in_text("\n".join(candidates), search):
             candidates.clear()
         with_secret = {text for text in candidates if self._is_in_text(text, search)}
-        if not with_secret and not any(text in self._texts for text in texts):
-            return None
 
         known = {(_names(steps), _text(value)) for steps, value in _leaves(published)}
         secret_names = with_secret.difference(*(path for path, _ in known))
@@ -162,20 +215,21 @@ class ResolvedSecrets:
                 if step in secret_names:
                     return self._outermost(steps[:at])
             path = _names(steps)
-            is_secret = text in with_secret or self._is_whole_value(path, text)
+            is_secret = text in with_secret or self._is_whole_value(app, path, text)
             if is_secret and (path, text) not in known:
                 return self._outermost(steps)
         return None
 
-    def _is_whole_value(self, names: tuple[str, ...], text: str) -> bool:
+    def _is_whole_value(self, app: str | None, names: tuple[str, ...], text: str) -> bool:
         """Return whether a setting equals a secret, in a place where that is no coincidence."""
-        if text not in self._texts or not names:
-            return False
-        return (_place(names), text) in self._places or name_of(names[-1]).hides(text)
+        place, owners = _place(names), (_ANY_APP,) if app is None else (app, None)
+        if any((owner, place, text) in self._places for owner in owners):
+            return True
+        return text in self._credentials and name_of("".join(names[-1:])).hides(text)
 
     def _is_in_text(self, text: str, search: Callable[[str], bool]) -> bool:
         for reading in _readings(text):
-            if search(reading) or any(each in self._texts for each in _passwords(reading)):
+            if search(reading) or any(each in self._credentials for each in _passwords(reading)):
                 return True
         return False
 
@@ -201,9 +255,15 @@ def _references(values: Any, secrets: Mapping[str, Any]) -> Iterator[tuple[Steps
             yield steps, secrets[value.removeprefix(SECRET)]
 
 
-def _resolved_leaves(values: Any, secrets: Mapping[str, Any]) -> Iterator[tuple[Steps, Any]]:
-    for steps, secret in _references(values, secrets):
-        yield from _leaves(secret, steps)
+def _spellings(model: Any, steps: Steps) -> set[Steps]:
+    """Return a stored path, and the paths of the fields that it sets, which a dump has."""
+    return {steps, *(route.steps for route in routes(model, steps))}
+
+
+def _parts(secret: Any, start: Steps, *, is_part: bool = False) -> Iterator[_Resolved]:
+    """Yield the innermost values of the secret at a path."""
+    for steps, value in _leaves(secret, start):
+        yield _Resolved(steps, value, is_part or bool(_names(steps[len(start) :])))
 
 
 def _leaves(root: Any, steps: Steps = ()) -> Iterator[tuple[Steps, Any]]:
@@ -241,7 +301,7 @@ def _text(value: Any) -> str:
     """Return a value as text, ignoring what models commonly trim from strings or add to URLs."""
     if isinstance(value, bytes | bytearray):
         value = value.decode(errors="replace")
-    if isinstance(value, bool | None) or value is ABSENT:
+    if isinstance(value, bool | None):
         return ""
     return str(as_text(value)).strip().rstrip("/")
 

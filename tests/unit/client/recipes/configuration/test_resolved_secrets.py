@@ -40,7 +40,7 @@ class Typed(TypedDict, total=False):
 
 
 def load(model, values, secret):
-    return LiveModel(model).load(values, {"s": secret})
+    return LiveModel(model, "shop").load(values, {"s": secret})
 
 
 def rejection(values, **options):
@@ -67,6 +67,7 @@ def rejection(values, **options):
         (Section, {"a": {"b": REFERENCE}}, 1, "a.b"),
         (dict, {"a": REFERENCE}, b"hunter2", "a"),
         (dict, {"a": REFERENCE}, {"hunter2": ["ann"]}, "a"),
+        (dict, {"a": REFERENCE}, {"hunter2": True}, "a"),
     ],
 )
 def test_loaded_settings_are_rejected_after_a_round_trip(model, values, secret, path):
@@ -102,15 +103,54 @@ def test_a_secret_is_found_in_any_setting_name_or_argument(text):
 
 
 @pytest.mark.parametrize("secret", ["1", "admin", 5432, "postgres"])
-def test_an_ordinary_secret_counts_only_in_its_setting_or_as_a_password(secret):
-    load(Section, {"db": {"login": REFERENCE}}, secret)
+def test_a_weak_password_counts_only_in_its_setting_or_as_a_password(secret):
+    load(Section, {"db": {"pwd": REFERENCE}}, secret)
     RESOLVED.check_absent({"user": secret, "url": f"{secret}://{secret}@db:{secret}/{secret}"})
-    RESOLVED.check_absent({"db": {"login": "different"}, str(secret): [secret]})
-    assert rejection({"DB__LOGIN": str(secret)}) == "DB__LOGIN"
+    RESOLVED.check_absent({"db": {"pwd": "different"}, str(secret): [secret]})
+    assert rejection({"DB__PWD": str(secret)}) == "DB__PWD"
     assert rejection({"mail": {"smtp_password": secret}}) == "mail.smtp_password"
     assert rejection({"apiKey": secret}) == "apiKey"
     assert rejection({"url": f"mysql://app:{secret}@db"}) == "url"
     assert rejection({"url": f"Server=db;Password={secret};"}) == "url"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "production",
+        "billing_app",
+        "eu-west-1",
+        "db1.c9ak2.example",
+        "10.0.0.5:5432",
+        "https://a.io",
+    ],
+)
+@pytest.mark.parametrize("is_structured", [False, True])
+def test_a_name_or_address_counts_only_in_its_setting(text, is_structured):
+    if is_structured:
+        load(Section, {"credentials": REFERENCE}, {"where": text, "password": "hunter2"})
+    else:
+        load(Section, {"credentials": {"where": REFERENCE}}, text)
+    RESOLVED.check_absent({"other": text, text: f"pre{text}"}, "shop")
+    RESOLVED.check_arguments(comment=f"{text} is down", author=text, labels={"tier": text})
+    RESOLVED.check_absent({"credentials": {"where": text}}, "another")
+    assert rejection({"credentials": {"where": text}}, app="shop").startswith("credentials")
+
+
+@pytest.mark.parametrize(
+    "secret",
+    [
+        "hunter2",
+        ["hunter2"],
+        {"password": "hunter2"},
+        {"key": "hunter2"},
+        {"url": "amqp://app:hunter2@mq"},
+        '{"password": "hunter2"}',
+    ],
+)
+def test_a_credential_is_found_in_any_application(secret):
+    load(Section, {"mq": REFERENCE}, secret)
+    assert rejection({"note": "was hunter2"}, app="another") == "note"
 
 
 @pytest.mark.parametrize("secret", ["", True, None])
@@ -137,7 +177,7 @@ def test_the_neighbors_of_a_secret_are_accepted():
 
 
 def test_what_is_published_already_may_stay():
-    load(Section, {"host": REFERENCE}, "db-1.prod")
+    load(Section, {"host": REFERENCE, "token": REFERENCE}, "db-1.prod")
     published = {"replica": "db-1.prod", "weights": {"db-1.prod": 1}}
     RESOLVED.check_absent(published | {"weights": {"db-1.prod": 2}}, published=published)
     assert rejection(published | {"host": "db-1.prod"}, published=published) == "host"
