@@ -4,7 +4,7 @@ pydantic prints the input of each error, which for a missing field is all settin
 before the model is validated, so this module wraps the validator of the model's class.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from pydantic_core import InitErrorDetails, PydanticCustomError, ValidationError
@@ -38,11 +38,18 @@ class _Validator:
         return getattr(object.__getattribute__(self, "original"), name)
 
     def validate_python(self, *args: Any, **kwargs: Any) -> Any:
+        return self._run(self.original.validate_python, *args, **kwargs)
+
+    def validate_assignment(self, *args: Any, **kwargs: Any) -> Any:
+        return self._run(self.original.validate_assignment, *args, **kwargs)
+
+    def _run(self, validate: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
         try:
-            return self.original.validate_python(*args, **kwargs)
+            return validate(*args, **kwargs)
         except Exception as error:
-            replacement = self._without_secrets(error)
-        raise replacement  # Outside the handler, so that the original is not even the context.
+            failure = error
+        # Outside the handler, so that the original is not even the context.
+        raise self._without_secrets(failure)
 
     def _without_secrets(self, error: Exception) -> Exception:
         schema = self._model.__pydantic_core_schema__

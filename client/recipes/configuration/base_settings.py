@@ -64,6 +64,12 @@ class SettingsAdapter:
         self._adapter = adapter(model)
         self.dump_python = self._adapter.dump_python
 
+    @property
+    def core_schema(self) -> Mapping[str, Any]:
+        """The model's core schema, which a deferred model builds on first use."""
+        schema: Mapping[str, Any] = self._adapter.core_schema
+        return schema
+
     def validate_python(self, values: Mapping[str, Any], **options: Any) -> Any:
         """Return an instance of the model. Raises SettingsError or pydantic's ValidationError."""
         arguments = model_input(self._model, values)

@@ -27,9 +27,12 @@ from pydantic.fields import FieldInfo
 from ...errors import InvalidArgument
 from .paths import below
 from .values import SECRET, all_values, differences, frozen, is_reference
+lazy from .base_settings import SettingsAdapter
 
 
-def values_of_instance(adapter: TypeAdapter[Any], instance: Any) -> Mapping[str, Any]:
+def values_of_instance(
+    adapter: TypeAdapter[Any] | SettingsAdapter, instance: Any
+) -> Mapping[str, Any]:
     """Return the values from which the model rebuilds an instance. Raises InvalidArgument."""
     try:
         dumped = _as_json(adapter, instance)
@@ -73,7 +76,7 @@ def check_references_kept(active: Mapping[str, Any], values: Mapping[str, Any]) 
             )
 
 
-def _as_json(adapter: TypeAdapter[Any], value: Any) -> Any:
+def _as_json(adapter: TypeAdapter[Any] | SettingsAdapter, value: Any) -> Any:
     # Without warnings, because a field of any type may hold a secret reference.
     return adapter.dump_python(value, mode="json", by_alias=True, round_trip=True, warnings=False)
 

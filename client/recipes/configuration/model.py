@@ -7,6 +7,8 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, TypeAlias, cast, get_origin
 
+lazy from pydantic import TypeAdapter
+
 from ...errors import InvalidArgument, SettingsError
 from ..mirroring.decoding import adapter, is_typed_dict
 from .dotted_names import name_with_dots
@@ -28,12 +30,12 @@ _DOTTED_NAME_ADVICE: Final = (
 )
 
 
-def model_adapter(model: type[Any]) -> Any:
+def model_adapter(model: type[Any]) -> TypeAdapter[Any] | SettingsAdapter:
     """Return a pydantic TypeAdapter that validates stored settings. Raises InvalidArgument."""
     library = sys.modules.get("pydantic_settings")  # Only its models need it to be installed.
     if library is not None and library.BaseSettings in getattr(model, "__mro__", ()):
         return SettingsAdapter(model)
-    return adapter(model)
+    return cast("TypeAdapter[Any]", adapter(model))
 
 
 class LiveModel[M]:
@@ -54,22 +56,23 @@ class LiveModel[M]:
         """
         given = resolved(values, lambda name: _copied(secrets[name]) if secrets else SECRET + name)
         if secrets:
-            RESOLVED.record(values, secrets)
+            RESOLVED.record(values, secrets, self.model, self._app)
         if self._adapter is None:
             return cast("M", Section(given))
         try:
             instance: M = self._adapter.validate_python(given)
         except Exception as error:
-            if secrets:
-                validate, schema = self._adapter.validate_python, self._adapter.core_schema
-                found = problems_with_secrets(error, values, validate, schema)
-            else:
-                found = problems(error)
+            failure = error
         else:
             if secrets:
-                RESOLVED.record_converted(values, secrets, self.model, instance)
+                RESOLVED.record_converted(values, secrets, self.model, self._app, instance)
             return instance
         # Outside the handler, so that pydantic's error, with its input, is not even the context.
+        if secrets:
+            validate, schema = self._adapter.validate_python, self._adapter.core_schema
+            found = problems_with_secrets(failure, values, validate, schema)
+        else:
+            found = problems(failure)
         raise SettingsError(summary(found, self.model))
 
 

@@ -77,9 +77,20 @@ def problems_with_secrets(
         validate: A function that validates stored settings.
         schema: The model's core schema.
     """
-    found = problems(error)
     if not isinstance(error, ValidationError):
-        return found
+        return problems(error)
+    try:
+        return _safe_problems(error, stored, validate, schema)
+    except Exception:  # This error may quote the original, and the release is invalid either way.
+        return [Problem((), _GENERAL, f"validation failed {_hidden_message(stored)}")]
+
+
+def _safe_problems(
+    error: ValidationError,
+    stored: Mapping[str, Any],
+    validate: Callable[[Mapping[str, Any]], object],
+    schema: Mapping[str, Any],
+) -> list[Problem]:
     independent: set[Problem] = set()
     try:
         validate(resolved(stored, lambda name: f"{SECRET}{name}"))  # a copy, for the model to edit
@@ -88,7 +99,7 @@ def problems_with_secrets(
     public_names = _names_and_texts([stored, schema])
     hidden = _hidden_message(stored)
     safe: list[Problem] = []
-    for problem, details in zip(found, error.errors(include_url=False), strict=True):
+    for problem, details in zip(problems(error), error.errors(include_url=False), strict=True):
         if problem in independent:
             safe.append(problem)
             continue

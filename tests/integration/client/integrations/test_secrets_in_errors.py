@@ -72,6 +72,26 @@ def test_a_pydantic_settings_validator_cannot_quote_a_secret(raised, expected):
     assert SECRET[1:] not in printed(caught)
 
 
+def test_an_invalid_assignment_does_not_print_a_secret():
+    class Settings(Base, validate_assignment=True):
+        @pydantic.model_validator(mode="after")
+        def check(self):
+            assert self.size < 5, self.db
+            return self
+
+    with pytest.raises(pydantic.ValidationError) as caught:
+        Settings().size = 9
+    assert SECRET not in printed(caught)
+
+
+def test_the_mask_of_a_secret_field_is_not_published():
+    class Settings(Base):
+        db: dict[str, pydantic.SecretStr]
+
+    with pytest.raises(InvalidArgument, match=r"db\.login holds a resolved secret"):
+        RESOLVED.check_absent(Settings().model_dump(mode="json"), "app")
+
+
 def test_a_pydantic_settings_model_works_as_before():
     class Settings(Base):
         pass

@@ -9,9 +9,11 @@ import pytest
 from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, create_model
 from pydantic import field_validator as validator
 from pydantic_core import PydanticCustomError
+from pydantic_settings import BaseSettings
 
 from etcd_pinwheel import SettingsError
 from etcd_pinwheel.client.integrations.reading import read_secrets
+from etcd_pinwheel.client.recipes.configuration import validation_errors
 from etcd_pinwheel.client.recipes.configuration.model import LiveModel
 
 REFERENCE = "secret://s"
@@ -126,3 +128,18 @@ def test_the_error_of_a_resolver_is_not_quoted():
     with pytest.raises(SettingsError, match=r"^cannot resolve secret 's': ValueError$") as caught:
         read_secrets({"x": REFERENCE}, lambda _: int("hunter2"))
     assert caught.value.__context__ is None
+
+
+@pytest.mark.parametrize("defer_build", [False, True])
+def test_a_pydantic_settings_model_with_a_secret_reports_its_problem(defer_build):
+    class Settings(BaseSettings, defer_build=defer_build):
+        x: str
+        pool: int
+
+    assert message(Settings, {"x": REFERENCE}, "hunter2") == "pool: Field required"
+
+
+def test_a_failure_to_describe_an_error_reveals_nothing(monkeypatch):
+    monkeypatch.setattr(validation_errors, "_names_and_texts", None)
+    model = create_model("Model", x=int)
+    assert message(model, {"x": REFERENCE}, "hunter2") == f"validation failed {HIDDEN}"
