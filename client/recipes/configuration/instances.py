@@ -188,7 +188,9 @@ def _reference(secret: Any, path: str) -> Any:
     return text
 
 
-def _check_round_trip(adapter: TypeAdapter[Any], instance: Any, values: Mapping[str, Any]) -> None:
+def _check_round_trip(
+    adapter: TypeAdapter[Any] | SettingsAdapter, instance: Any, values: Mapping[str, Any]
+) -> None:
     """Raise InvalidArgument if applications would load different settings from the values."""
     try:
         loaded = adapter.validate_python(values)

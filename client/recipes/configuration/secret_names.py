@@ -58,7 +58,8 @@ _COMPONENT: Final = re.compile(r"bucket|cache|manager|reset|server|service")
 """A last word with which a section or prefix names a component, as in ``token-service/port``."""
 
 _NEVER_SECRET: Final = re.compile(
-    rf"(?i)\s*+(?:true|false|yes|no|on|off|null|none|\{{\}}|\[\]|{SECRET}\S*+|)\s*+"
+    rf"(?i)\s*+(?:true|false|yes|no|on|off|null|none|\{{\}}|\[\]|{SECRET}\S*+|"
+    r"\$\{[\w.]++\}|<%= ?ENV\[[\"']\w++[\"']\] ?%>|)\s*+"
 )
 _AMOUNT: Final = re.compile(r"\s*+[0-9]{1,9}(?:\.[0-9]++)?[a-z]{0,2}\s*+")
 AUTH_VALUE: Final = r"(?!(?:[A-Z_-]++|[A-Za-z][a-z_-]*+)(?![\w+/=]))[\w+/-]{8,}+={0,2}+(?![.:])"
@@ -128,5 +129,5 @@ def name_of(path: str) -> Name:
 
 
 def is_never_secret(text: str) -> bool:
-    """Return whether a value is empty, a flag or a secret reference."""
+    """Return whether a value is empty, a flag, a secret reference or a bare placeholder."""
     return _NEVER_SECRET.fullmatch(text) is not None

@@ -59,6 +59,11 @@ def test_flags_empty_values_and_references_are_not_secrets(value):
     assert not looks_secret("password", value)
 
 
+def test_a_placeholder_is_a_secret_only_with_a_default():
+    assert not looks_secret("password", ["${DB_PASSWORD}", "<%= ENV['PW'] %>"])
+    assert looks_secret("password", "${DB_PASSWORD:hunter2}")
+
+
 def test_a_nested_secret_is_found():
     assert looks_secret("db", {"replicas": [{"host": "a", "password": "hunter2"}]})
     assert not looks_secret("db", {"replicas": [{"host": "a"}]})
