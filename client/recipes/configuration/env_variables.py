@@ -6,10 +6,12 @@ for ``$HOME`` and ``'${HOME}'``, the value is rejected, because its author may h
 Messages quote only the variables in braces, because the rest of a value may be a password.
 """
 
+import json
 import os
 import re
 from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -21,10 +23,15 @@ from ....base.text.nesting import MAX_DEPTH, TooDeep
 _TOKEN: Final = re.compile(r"\$\$?\{|\$\w+|\$.|[^$}]+|.", re.ASCII | re.DOTALL)
 _HEAD: Final = re.compile(r"([^\W\d][\w.]*)(:?[-+?]|(?=\}))")
 _HEAD_WITH_HYPHENS: Final = re.compile(r"([\w.-]+)(:[-+?]|(?=\}))")
-"""A shell has no such names, so ``${a-b}`` means this only if the file defines ``a-b``."""
+"""A shell has no such names, so ``${a-b}`` means this only if ``a-b`` is set."""
 _SPECIAL_IN_BRACES: Final = re.compile(r"""["'\\`]|\$[\w(@*#?!$-]""")
 _ESCAPED_DOLLAR: Final = re.compile(r"(?<!\\)(?:\\\\)*\\\$")
-_USUAL_NAME: Final = re.compile(r"[A-Z][A-Z0-9_]+")
+_MAYBE_JSON: Final = re.compile(r"[{\[][^$]*")
+# Generated keys and password hashes have $ and ( at random, so these two patterns are narrow
+_LIKELY_VARIABLE: Final = re.compile(r"(?<![A-Za-z0-9])\$[A-Z][A-Z0-9_]+\b")
+_LIKELY_COMMAND: Final = re.compile(
+    r"\$\([^()\s]*\s|(?<![A-Za-z0-9])\$\((?:[A-Za-z_./]{3,}|\([^()]*\))\)"
+)
 
 _FOR_LITERALS: Final = "use a .yaml file for literal values"
 _UNSUPPORTED: Final = (
@@ -72,52 +79,64 @@ class Variables:
         self.assigned[name] = "".join(self._expand(parts))
 
     def _parse(self, value: str, *, is_quoted: bool) -> list[str | _Reference]:
-        words: list[list[str | _Reference]] = [[]]  # the value, and the word of each open brace
+        whole = _Reference("", "")
+        unclosed = [whole]
         position = 0
         while found := _TOKEN.match(value, position):
             token, position = found[0], found.end()
-            is_in_braces = len(words) > 1
+            inner = unclosed[-1]
             if token == "${":
                 head = self._head(value, position)
-                reference, position = _Reference(head[1], head[2]), head.end()
+                default = _json_at(value, head.end())
+                position = head.end() + len(default)
                 if not is_quoted and value.startswith("~", position):
                     raise ValueError("~ is not expanded; write ${HOME}, or use double quotes")
-                words[-1].append(reference)
-                words.append(reference.word)
-                if len(words) > MAX_DEPTH:
+                unclosed.append(_Reference(head[1], head[2], [default]))
+                inner.word.append(unclosed[-1])
+                if len(unclosed) > MAX_DEPTH:
                     raise TooDeep
-            elif token == "}" and is_in_braces:
-                words.pop()
-            elif token == "$}" and is_in_braces:
-                words.pop().append("$")
+            elif token in ("}", "$}") and inner is not whole:
+                unclosed.pop().word.append(token.removesuffix("}"))
             else:
-                self._check_text(token, is_in_braces=is_in_braces)
-                words[-1].append(token)
-        if len(words) > 1:
+                self._check_text(found, inner.operator)
+                inner.word.append(token)
+        if len(unclosed) > 1:
             raise ValueError(_UNSUPPORTED)
-        return words[0]
+        return whole.word
 
     def _head(self, value: str, position: int) -> re.Match[str]:
         """Match the name and the operator that follow an opening brace."""
         head = _HEAD_WITH_HYPHENS.match(value, position)
-        if head is None or head[1] not in self.assigned:
-            head = _HEAD.match(value, position)
-        if head is None:
-            raise ValueError(_UNSUPPORTED)
-        return head
+        if head and head[1] in self._known:
+            return head
+        if head and head[2] and "-" in head[1]:
+            raise ValueError(
+                "a shell ends the name in ${a-b:-c} at the hyphen, but python-dotenv does not; "
+                "use _ in the name"
+            )
+        if head := _HEAD.match(value, position):
+            return head
+        raise ValueError(_UNSUPPORTED)
 
-    def _check_text(self, token: str, *, is_in_braces: bool) -> None:
-        """Raise ValueError if a shell user would not expect this text to stay as it is."""
+    def _check_text(self, found: re.Match[str], operator: str) -> None:
+        """Raise ValueError if a shell user would not expect this text to stay as it is.
+
+        ``operator`` is that of the enclosing braces, and is empty outside braces.
+        """
+        token = found[0]
         if token == "$${":
             raise ValueError(f"shells and Compose read $${{ differently; {_FOR_LITERALS}")
-        if is_in_braces and _SPECIAL_IN_BRACES.search(token):
+        # A message never becomes a value. But an open quote could hide its closing brace.
+        if operator.endswith("?") and token.count('"') % 2 == 0:
+            return
+        if operator and _SPECIAL_IN_BRACES.search(token):
             raise ValueError(
                 "${...} cannot contain quotes, backslashes or a $NAME without braces; "
                 "assign that text to a variable, and refer to it as in ${NAME:-${OTHER}}"
             )
-        # The $ in pa$word or in a password hash is literal, as it is for python-dotenv
-        name = token[1:] if token.startswith("$") else ""
-        if name in self._known or _USUAL_NAME.fullmatch(name):
+        # The environment is not consulted, so that a file is valid or invalid on every machine
+        is_assigned = token.startswith("$") and token[1:] in self.assigned
+        if is_assigned or _LIKELY_VARIABLE.match(found.string, found.start()):
             raise ValueError(
                 "a shell expands $NAME, but python-dotenv does not; "
                 "write ${NAME} to expand it, or put the value in single quotes"
@@ -160,6 +179,14 @@ def has_variable(text: str) -> bool:
     return any(isinstance(part, Variable) for part in parse_variables(text))
 
 
+def _json_at(value: str, position: int) -> str:
+    """Return any JSON object or array at a position, whose quotes and braces are not syntax."""
+    if found := _MAYBE_JSON.match(value, position):
+        with suppress(ValueError):
+            return found[0][: json.JSONDecoder().raw_decode(found[0])[1]]
+    return ""
+
+
 def _check_shell_syntax(value: str, written: str) -> None:
     """Raise ValueError for an escaped dollar sign or a command, outside single quotes."""
     is_quoted = written.startswith('"')
@@ -169,7 +196,7 @@ def _check_shell_syntax(value: str, written: str) -> None:
             r"value in single quotes, or write a backslash as \\ in double quotes"
         )
     is_in_backticks = len(value) > 2 and value[0] == value[-1] == "`"
-    if is_in_backticks or ")" in value.partition("$(")[2]:
+    if is_in_backticks or _LIKELY_COMMAND.search(value):
         raise ValueError(
             "a command in $(...) or backticks is never run; "
             "write its result, or put the value in single quotes"

@@ -69,7 +69,7 @@ def loaded_value(file, value):
 @pytest.mark.parametrize("shell", SHELLS)
 def test_variables_give_the_result_of_a_shell(shell, tmp_path, monkeypatch):
     monkeypatch.setenv("FROM_OUTSIDE", "c")
-    words = ("", "x:-y", "{x}", "$", "${FULL}", "${UNSET_IN_TEST}", "<${EMPTY:-${FULL:+z}}>")
+    words = ("", "x/:-y", "{x}", "$", "${FULL}", "${UNSET_IN_TEST}", "<${EMPTY:-${FULL:+z}}>")
     forms = [f"${{{''.join(each)}}}" for each in itertools.product(NAMES, OPERATORS, words)]
     forms += [f"${{{name}}}" for name in NAMES]
     values = [*forms, *(f'"1 {each}/2"' for each in forms)]

@@ -25,6 +25,12 @@ def load(value):
         ("'$HOST ${HOST:?} $(id)'", "$HOST ${HOST:?} $(id)"),
         ("${my-app.user}${my-app.user:-x}", "annann"),
         ('{"host": "${HOST}"} # ${UNSET}', '{"host": "db"}'),
+        ('${HOST:?"must be set"}', "db"),
+        ('"${HOST:?$HOST isn\'t set}"', "db"),
+        ('${UNSET:-{"a": {"b": 1}}}', '{"a": {"b": 1}}'),
+        ('${HOST:-{"a": 1}}${UNSET:-["b"]}', 'db["b"]'),
+        ("${db-host}", "host"),
+        *((text, text) for text in ("a$(k2@x!v#9)m", "-$(k2)", "a-$_!x", "$2y$10$EX.o8uLO")),
         *((text, text) for text in ("pa$word", "pa$$word", "$5", "^a$", "$2b$12$KIXk9/x")),
     ],
 )
@@ -39,13 +45,15 @@ def test_a_value_is_expanded(value, result):
         ("${EMPTY:?}", "${EMPTY} is empty: set it"),
         ("${EMPTY:-${UNSET}}", "${UNSET} is not set"),
         ("'hunter2${HOST}'", "use double quotes to expand it"),
-        *((each, "write ${NAME} to expand it") for each in ("hunter2$UNSET", '"$lower"')),
+        *((each, "write ${NAME} to expand it") for each in ("hunter2/$UNSET", '"a$lower"')),
         *((each, "unsupported form") for each in ("${HOST%hunter2}", "${A:hunter2}", "${A:-b")),
         ("${HOST:-${A:=hunter2}}", "unsupported form"),
         ('${A:-"hunter2"}', "cannot contain quotes"),
         (r'"hunter2\$"', "a shell drops the backslash"),
         ("$${HOST}", "read $${ differently"),
-        ("$(echo hunter2)", "is never run"),
+        *((each, "is never run") for each in ("a$(echo hunter2)", "$(pwd)/a", "$((1+2))")),
+        ("${my-var:-hunter2}", "use _ in the name"),
+        ('${HOST:?"a}hunter2"}', "cannot contain quotes"),
     ],
 )
 def test_a_rejection_names_the_line_and_omits_the_value(value, message):
@@ -53,6 +61,11 @@ def test_a_rejection_names_the_line_and_omits_the_value(value, message):
         load(value)
     assert message in str(caught.value)
     assert "hunter2" not in str(caught.value)
+
+
+def test_the_environment_does_not_decide_whether_a_file_is_valid(monkeypatch):
+    monkeypatch.setenv("word", "x")
+    assert decode_settings(b"V=pa$word", "env", FileOptions())[0] == {"v": "pa$word"}
 
 
 @pytest.mark.parametrize("line", ["hunter2", "V+=x", "[db]"])
