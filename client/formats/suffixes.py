@@ -7,11 +7,12 @@ from typing import Final, Literal, TypeAlias, get_args
 Format: TypeAlias = Literal["toml", "yaml", "json", "env", "properties", "jsonc", "ini"]
 FORMATS: Final[tuple[Format, ...]] = get_args(Format)
 WRITABLE_FORMATS: Final[tuple[Format, ...]] = tuple(each for each in FORMATS if each != "ini")
-"""INI has no lists, no deeper levels and no way to quote a value."""
+"""INI has no lists and no deeper levels."""
 
 _BY_SUFFIX: Final[Mapping[str, Format]] = {
     "yml": "yaml",
     "cfg": "ini",
+    "cnf": "ini",
     **{name: name for name in FORMATS},
 }
 _SUFFIX: Final = re.compile(

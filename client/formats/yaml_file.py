@@ -17,6 +17,7 @@ from ...base.internals import require
 from ...base.text.yaml_limits import bounded_yaml
 from ...base.text.yaml_problems import describe_error
 from ..timestamps import with_text
+from .placeholders import has_placeholder, marked
 from .yaml_scalars import Scalar, readings
 
 require("ruamel.yaml", SafeConstructor, "construct_object", "flatten_mapping")
@@ -32,7 +33,8 @@ _TAG: Final = re.compile(r"(?:&\S+\s+)?!\S")
 def read_yaml(text: str) -> list[Any]:
     """Parse YAML, and return its documents that are not empty. Raises ValueError.
 
-    An unquoted scalar that may be a boolean, a number or a timestamp is returned as a ``Scalar``.
+    An unquoted scalar that may be a boolean, a number or a timestamp is returned as a ``Scalar``,
+    and one with a placeholder as ``Unfilled``.
     """
     yaml = bounded_yaml()
     yaml.Constructor = _Constructor
@@ -67,7 +69,7 @@ class _Constructor(SafeConstructor):
         else:
             return super().construct_object(node)
         if isinstance(value, str) and isinstance(value_1_1, str):
-            return value
+            return marked(value, node.start_mark.line + 1)
         return Scalar(node.value, node.start_mark.line + 1, value, value_1_1)
 
     def _construct_tagged(self, node: ScalarNode) -> Any:
@@ -111,7 +113,8 @@ class _Representer(RoundTripRepresenter):
     """A representer whose output has the same meaning in YAML 1.1."""
 
     def represent_str(self, data: str) -> ScalarNode:
-        style = None if all(isinstance(each, str) for each in readings(data)) else "'"
+        is_text = all(isinstance(each, str) for each in readings(data))
+        style = None if is_text and not has_placeholder(data) else "'"
         if set(data) & set("\x85\u2028\u2029"):  # These are line breaks in YAML 1.1.
             style = '"'
         return self.represent_scalar("tag:yaml.org,2002:str", data, style=style)

@@ -10,6 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
+from .placeholders import Unfilled
+
 _Numbers: TypeAlias = Sequence[tuple[re.Pattern[str], Callable[[str], float]]]
 
 
@@ -64,6 +66,7 @@ _NUMBERS_1_2: Final[_Numbers] = (
 )
 """The core schema of YAML 1.2, plus the underscores and binary numbers that its parsers accept."""
 _NUMBER_START: Final = tuple("+-.0123456789")
+_LEADING_ZERO: Final = re.compile(r"[-+]?0[0-9_]+")
 
 
 def in_yaml_1_1(text: str) -> Any:
@@ -88,7 +91,8 @@ def readings(text: str, version: tuple[int, int] | None = None) -> tuple[Any, An
     """Return the newer and the older meaning of a plain scalar, given any ``%YAML`` directive."""
     newer, older = in_yaml_1_2(text), in_yaml_1_1(text)
     if version is None:
-        return newer, older
+        # Parsers agree that 007 is 7, but its author may have meant the text, as with 008
+        return newer, text if newer == older and _LEADING_ZERO.fullmatch(text) else older
     if version != (1, 1):
         return newer, newer
     if isinstance(older, str):  # Parsers of YAML 1.1 disagree with each other about y and 1e3.
@@ -108,10 +112,11 @@ class Scalar:
     value: Any
     """The meaning in YAML 1.2, or in the version that the document declares."""
     value_1_1: Any
+    """The meaning in YAML 1.1, or the text of a number such as 007."""
 
     @property
     def is_ambiguous(self) -> bool:
-        """Whether parsers disagree about the meaning."""
+        """Whether the scalar has two plausible meanings."""
         # Comparing reprs distinguishes 1, True and 1.0, and makes NaN equal to itself.
         return repr(self.value) != repr(self.value_1_1)
 
@@ -131,9 +136,14 @@ class Scalar:
         elif not isinstance(self.value_1_1, str):
             problem = "a number with a leading zero, which is octal only in YAML 1.1"
             other_fix = "convert it to decimal without the zero"
+        elif _LEADING_ZERO.fullmatch(self.text):
+            problem = "a number with a leading zero, which would be lost"
+            other_fix = "remove the zero"
         else:
             problem = "a number that is a string in YAML 1.1"
-            other_fix = "write it in a form such as 15, 0.5 or 1.0e+3"
+            other_fix = "write it in a form such as 15 or -0.5"
+            if "e" in self.text.lower():
+                other_fix = "add a decimal point and the exponent's sign, as in 1.0e-3 or 1.0e+3"
         return f"line {self.line} has {problem}: {fix if is_name else f'{other_fix}, or {fix}'}"
 
     def __eq__(self, other: object) -> bool:
@@ -158,4 +168,4 @@ def with_values(document: Any, choose: Callable[[Scalar], Any] = lambda each: ea
         return {with_values(name, choose): with_values(inner, choose) for name, inner in items}
     if isinstance(document, list | tuple | set):
         return type(document)(with_values(each, choose) for each in document)
-    return document
+    return str(document) if isinstance(document, Unfilled) else document

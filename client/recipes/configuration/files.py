@@ -13,6 +13,7 @@ from ....base.text.nesting import TooDeep, check_depth
 from ....base.text.text_files import UndecodableText, decode_text, encoding_of, paste_hint
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
+from ...formats.placeholders import Unfilled
 from ...formats.suffixes import FORMATS, Format, format_of
 from ...runtime import events
 from .dotted_names import (
@@ -29,15 +30,9 @@ from .profiles import select_documents
 from .quarkus import unapplied_profiles
 from .release import check_size, stored_form
 from .resolved_secrets import RESOLVED
-from .spring_features import (
-    check_imports,
-    check_profile_files,
-    check_relaxed_names,
-    has_framework_settings,
-    paths_with_placeholders,
-)
-from .values import differences, same_names
-lazy from ...formats.yaml_scalars import Scalar
+from .spring_features import check_imports, check_profile_files, check_relaxed_names
+from .values import all_values, differences, same_names
+lazy from ...formats.yaml_scalars import Scalar, with_values
 lazy from .yaml_types import decide_scalars
 
 MAX_WARNINGS: Final = 5
@@ -63,9 +58,12 @@ def load_settings(
     """Load settings from a TOML, YAML, JSON, ``.env``, ``.properties`` or INI file.
 
     A value that YAML 1.1 and 1.2 read differently, such as ``off`` or ``0644``, is rejected unless
-    ``model`` decides its meaning. All values in ``.env``, ``.properties`` and INI files are
-    strings. In a ``.env`` file, names are lowercased, and ``__`` separates nested names. JSON may
-    have comments and trailing commas if the ``settings`` extra is installed.
+    ``model`` decides its meaning. A placeholder such as ``${HOST}`` in a YAML, INI or
+    ``.properties`` file is rejected unless it is quoted or escaped.
+
+    All values in ``.env``, ``.properties`` and INI files are strings. In a ``.env`` file, names are
+    lowercased, and ``__`` separates nested names. JSON may have comments and trailing commas if the
+    ``settings`` extra is installed.
 
     Args:
         path: The file.
@@ -146,9 +144,7 @@ def read_settings(path: PathLike, options: FileOptions) -> tuple[dict[str, Any],
     with file.open("rb") as opened:
         data = opened.read(MAX_FILE_BYTES + 1)
     with _errors_naming(file):
-        if file_format in _SPRING_FORMATS:
-            check_profile_files(file, options)
-        return decode_settings(data, file_format, options)
+        return decode_settings(data, file_format, options, file)
 
 
 def write_settings(values: Mapping[str, Any], path: PathLike, options: FileOptions) -> list[str]:
@@ -179,15 +175,27 @@ def choose_format(name: str, options: FileOptions) -> Format:
 
 
 def decode_settings(
-    data: bytes, file_format: Format, options: FileOptions
+    data: bytes, file_format: Format, options: FileOptions, file: Path | None = None
 ) -> tuple[dict[str, Any], tuple[str, ...]]:
-    """Parse the contents of a file, and return its settings and any warnings. Raises ValueError."""
+    """Parse the contents of a file, and return its settings and any warnings. Raises ValueError.
+
+    ``file`` is the file's path, unless it was uploaded.
+    """
     if len(data) > MAX_FILE_BYTES:
         raise ValueError(f"the file must be at most {MAX_FILE_BYTES:,} bytes")
     documents, warnings = _parse(_decode(data, options), file_format, options)
-    values = _combine(documents, file_format, options)
+    _check_documents(documents, file_format)
+    selected, profiles = select_documents([each for each in documents if each], options)
     if file_format in _SPRING_FORMATS:
-        warnings = [*_check_spring_file(documents, values, file_format, options), *warnings]
+        if options.profile is None:
+            warnings = [*unapplied_profiles(documents, options), *warnings]
+        if file is not None:
+            check_profile_files(file, profiles)
+            check_imports(file, selected)
+    values = _combine(selected, file_format, options)
+    _check_placeholders(values, file_format)
+    if file_format == "yaml":
+        values = _with_yaml_values(values, options)
     return values, _truncated(warnings)
 
 
@@ -197,8 +205,7 @@ def encode_settings(values: Mapping[str, Any], file_format: Format) -> tuple[str
     plain = stored_form(values)
     try:
         text = serialize(plain, file_format)
-        warnings = _changes_on_reading(plain, text, file_format)
-        return text, [*warnings, *_obstacles_to_reading(plain, file_format)]
+        return text, _changes_on_reading(plain, text, file_format)
     except ImportError as error:
         raise _missing_dependency(error) from None
     except ValueError as error:
@@ -285,15 +292,18 @@ def _parse(
     raise ValueError(problem)
 
 
-def _combine(documents: Sequence[Any], file_format: Format, options: FileOptions) -> dict[str, Any]:
-    """Merge the documents that apply into one set of settings. Raises ValueError."""
+def _check_documents(documents: Sequence[Any], file_format: Format) -> None:
+    """Raise ValueError unless each document is a mapping of limited depth."""
     for document in documents:
         if not isinstance(document, dict):
-            top = document.value if isinstance(document, Scalar) else document
+            top = with_values(document) if isinstance(document, Scalar | str) else document
             raise ValueError(f"the top level must be a mapping; got {type(top).__name__}")
         if file_format == "yaml":  # Aliases add depth that the parser does not see.
             check_depth(document)
-    selected = select_documents([each for each in documents if each], options)
+
+
+def _combine(selected: Sequence[Any], file_format: Format, options: FileOptions) -> dict[str, Any]:
+    """Merge the documents that apply into one set of settings. Raises ValueError."""
     choice = options.dotted_names
     is_nested = choice == "nest" if choice else file_format == "properties"
     try:
@@ -301,33 +311,34 @@ def _combine(documents: Sequence[Any], file_format: Format, options: FileOptions
     except ValueAndSection as error:
         raise OptionNeeded("dotted_names", str(error), options.dotted_name_choices) from None
     if len(selected) > 1:
-        check_relaxed_names(selected)
+        if options.profile is not None:  # Outside Spring, m and M are different names.
+            check_relaxed_names(selected)
         _check_overrides(values, options, is_nested=is_nested)
-    return _with_yaml_values(values, options) if file_format == "yaml" else values
+    return values
+
+
+def _check_placeholders(values: Mapping[Any, Any], file_format: Format) -> None:
+    """Raise ValueError if a value has a placeholder that is neither quoted nor escaped."""
+    lines = {value.line for _, value in all_values(values) if isinstance(value, Unfilled)}
+    if not lines:
+        return
+    places = ", ".join(_truncated([f"line {line}" for line in sorted(lines)]))
+    how = "a backslash before it" if file_format == "properties" else "the value in quotes"
+    raise ValueError(
+        f"a ${{...}} or <%= %> placeholder is not filled in ({places}); write the value or a "
+        f"secret:// reference instead, or put {how} to keep it as text"
+    )
 
 
 def _with_yaml_values(values: Mapping[Any, Any], options: FileOptions) -> dict[str, Any]:
     """Give each unquoted scalar its value. Raises ValueError if that is ambiguous."""
     decided, problems = decide_scalars(values, options.model)
     if problems:
-        raise ValueError("; ".join(_truncated(problems)))
+        hint = "; a model (model= or --model) can also decide" if options.model is None else ""
+        raise ValueError("; ".join(_truncated(problems)) + hint)
     if problem := same_names(decided):  # Other formats have only string keys.
         raise ValueError(problem)
     return decided
-
-
-def _check_spring_file(
-    documents: Sequence[Any], values: Mapping[str, Any], file_format: Format, options: FileOptions
-) -> list[str]:
-    """Raise ValueError if Spring or Quarkus would read other settings, and return any warnings."""
-    check_imports(values)
-    warnings = unapplied_profiles(documents, options) if options.profile is None else []
-    # Saved files hold templates in the same form, so a placeholder cannot be an error
-    may_have_placeholders = file_format == "properties" or has_framework_settings(documents)
-    if may_have_placeholders and (paths := paths_with_placeholders(values)):
-        names = ", ".join(_truncated(paths))
-        warnings.append(f"these settings keep their ${{...}} placeholders as text: {names}")
-    return warnings
 
 
 def _check_overrides(values: Mapping[str, Any], options: FileOptions, *, is_nested: bool) -> None:
@@ -359,16 +370,6 @@ def _changes_on_reading(values: Mapping[str, Any], text: str, file_format: Forma
         for how, names in paths.items()
         if names
     ]
-
-
-def _obstacles_to_reading(values: Mapping[str, Any], file_format: Format) -> list[str]:
-    """Describe any setting that will be read as an instruction to Spring or Quarkus."""
-    try:
-        if file_format in _SPRING_FORMATS:
-            _check_spring_file([values], values, file_format, FileOptions())
-    except ValueError as error:
-        return [f"unlike a .json file, this file will not load as it is: {error}"]
-    return []
 
 
 def _missing_dependency(error: ImportError) -> ValueError:

@@ -1,29 +1,33 @@
 """Reading of settings from INI files, with ``configparser``.
 
-INI has no standard. Where configparser would keep text that other parsers take for syntax, such as
-quotes and trailing comments, the file is rejected.
+INI has no standard. As in php.ini and my.cnf, quotes around a value are removed, and a name without
+a value is a flag. An unquoted value that INI parsers disagree about is rejected.
 
 Messages never quote a value, because it may be a password.
 """
 
 import configparser
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from ....base.text.limits import Expansion
+from ...formats.placeholders import marked
 
 _DEFAULTS: Final = configparser.DEFAULTSECT
-_FOR_LITERALS: Final = "use a .yaml file for literal values"
-_INTERPOLATION: Final = re.compile(r"%%|%\(([^()]*)\)s")
+_TO_KEEP: Final = "put the value in quotes to keep it as text"
+_FLAG: Final = re.compile(r"[\w.-]+")
+_QUOTED: Final = re.compile(r"""("[^"]*"|'[^']*')(?:[ \t]+[;#].*)?""")
+_REFERENCE: Final = re.compile(r"%\(([^()]*)\)s")
 _AMBIGUOUS: Final = (
     (
-        re.compile(r"[ \t][;#]|\A[;#](?:\s|\Z)"),
-        f"a ; or # that may start a comment; move the comment to its own line, or {_FOR_LITERALS}",
+        re.compile(r"(?:\A|[ \t])[;#]"),
+        f"a ; or # that may start a comment; move the comment to its own line, or {_TO_KEEP}",
     ),
+    (re.compile("%%"), f"%%, which may stand for %; write %, or {_TO_KEEP}"),
     (
-        re.compile(r"""\A(?:"[^"]*"|'[^']*')\Z"""),
-        f"quotes that would become part of the value; remove them, or {_FOR_LITERALS}",
+        re.compile(r"""\A(["'])(?=.*\1\Z).*\\\1"""),
+        "an escaped quote; remove the backslash, and put the value in the other kind of quotes",
     ),
     (
         re.compile(r"\A.+\n(?:.*\n)*?(?:[\w.-]+ *(?:=(?!=)|: )|\[[\w. -]+\]$)", re.MULTILINE),
@@ -35,11 +39,13 @@ _AMBIGUOUS: Final = (
 
 
 class _Option(NamedTuple):
-    """A setting as it is written."""
+    """A setting, without any quotes around its value."""
 
     name: str
     value: str
     line: int
+    references: Sequence[str] = ()
+    """The lowercased names in each unquoted ``%(name)s``."""
 
 
 class _Name(str):
@@ -56,7 +62,7 @@ class _Parser(configparser.RawConfigParser):
 
     def __init__(self) -> None:
         # No header can match this name, so [DEFAULT] is read like any other section
-        super().__init__(default_section="\n", allow_unnamed_section=True)
+        super().__init__(default_section="\n", allow_unnamed_section=True, allow_no_value=True)
         self.line = 0
 
     def optionxform(self, optionstr: str) -> str:
@@ -78,7 +84,7 @@ class _Parser(configparser.RawConfigParser):
 def read_ini(text: str) -> dict[str, Any]:
     """Parse an INI file into one mapping per section. All values are strings. Raises ValueError."""
     sections = _parse(text)
-    expansion = Expansion("defaults and references")
+    expansion = Expansion("defaults")
     top_level = sections.pop(configparser.UNNAMED_SECTION, {})
     # [DEFAULT] is a section of its own only if no other section inherits its settings
     defaults = sections.pop(_DEFAULTS, {}) if len(sections) > 1 else {}
@@ -99,50 +105,54 @@ def _parse(text: str) -> dict[Any, dict[str, _Option]]:
     except configparser.DuplicateSectionError as error:
         raise ValueError(f"line {error.lineno} repeats [{error.section}]; merge the two") from None
     except configparser.DuplicateOptionError as error:
-        raise ValueError(f"line {error.lineno} sets {error.option} again; keep one") from None
+        raise _repeated(error.option, parser.line) from None
+    except configparser.MultilineContinuationError:
+        problem = "is indented under a name without a value; remove the indentation"
+        raise ValueError(f"line {parser.line} {problem}") from None
     except configparser.ParsingError as error:
-        line = error.errors[0][0]
-        raise ValueError(f"line {line} must have the form name = value or [section]") from None
+        raise _malformed(error.errors[0][0]) from None
     sections: dict[Any, dict[str, _Option]] = {}
     for header in parser.sections():
         options = sections[header] = {}
         for name, value in parser.items(header, raw=True):
             assert isinstance(name, _Name)
             if name.lower() in options:
-                raise ValueError(f"line {name.line} sets {name} again; keep one")
-            for pattern, problem in _AMBIGUOUS:
-                if pattern.search(value):
-                    raise ValueError(f"line {name.line} has {problem}")
-            options[name.lower()] = _Option(str(name), value, name.line)
+                raise _repeated(name, name.line)
+            options[name.lower()] = _option(str(name), value, name.line)
     return sections
+
+
+def _option(name: str, written: str | None, line: int) -> _Option:
+    if written is None:
+        if not _FLAG.fullmatch(name):
+            raise _malformed(line)
+        return _Option(name, "true", line)  # configparser's None would turn the flag off.
+    if quoted := _QUOTED.fullmatch(written):
+        return _Option(name, quoted[1][1:-1], line)
+    for pattern, problem in _AMBIGUOUS:
+        if pattern.search(written):
+            raise ValueError(f"line {line} has {problem}")
+    return _Option(name, marked(written, line), line, _REFERENCE.findall(written.lower()))
 
 
 def _values(
     defaults: Mapping[str, _Option], own: Mapping[str, _Option], expansion: Expansion
 ) -> dict[str, str]:
     options = {**defaults, **own}
-    return {each.name: _interpolate(each, options, expansion) for each in options.values()}
-
-
-def _interpolate(
-    option: _Option, options: Mapping[str, _Option], expansion: Expansion, depth: int = 0
-) -> str:
-    """Expand ``%(name)s`` and ``%%``.
-
-    configparser's own interpolation has no limit on size, and rejects the % in a value such as 80%.
-    """
-    if depth > configparser.MAX_INTERPOLATION_DEPTH:
-        raise ValueError(f"line {option.line} has references that are circular or nested too deep")
-    expansion.add(len(option.name) + len(option.value))
-
-    def replace(found: re.Match[str]) -> str:
-        if found[1] is None:
-            return "%"
-        if found[1].lower() not in options:
+    for option in options.values():
+        expansion.add(len(option.name) + len(option.value))
+        # Any other %(name)s is for the application, as in a log format
+        if name := next((each for each in option.references if each in options), None):
             raise ValueError(
-                f"line {option.line} has a %(name)s that is not set in its section or in "
-                f"[{_DEFAULTS}]; set it, or write %% for a literal %"
+                f"line {option.line} has %({name})s, which may refer to the setting {name}; "
+                f"write that setting's value instead, or {_TO_KEEP}"
             )
-        return _interpolate(options[found[1].lower()], options, expansion, depth + 1)
+    return {each.name: each.value for each in options.values()}
 
-    return _INTERPOLATION.sub(replace, option.value)
+
+def _repeated(name: str, line: int) -> ValueError:
+    return ValueError(f"line {line} sets {name} again; keep one, or join the values on one line")
+
+
+def _malformed(line: int) -> ValueError:
+    return ValueError(f"line {line} must have the form name = value or [section]; fix or remove it")

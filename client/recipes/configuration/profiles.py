@@ -55,10 +55,13 @@ class _Document:
 
 def select_documents(
     documents: Sequence[Mapping[Any, Any]], options: FileOptions
-) -> Sequence[Mapping[Any, Any]]:
-    """Return the documents that apply, without their selectors. Raises ValueError."""
+) -> tuple[Sequence[Mapping[Any, Any]], set[str]]:
+    """Return the documents that apply, without their selectors, and the active profiles.
+
+    Raises ValueError.
+    """
     if options.profile is None and len(documents) < 2:
-        return documents
+        return documents, set()
     parsed = [_Document.of(each) for each in documents]
     known = list(dict.fromkeys(name for each in parsed for name in each.profiles))
     default = options.spell("profile", DEFAULT_PROFILE)
@@ -77,7 +80,7 @@ def select_documents(
                 f"{path} has different values in two documents, and neither has a profile",
                 f"pass {default} to let later documents override earlier ones",
             )
-        return documents
+        return documents, set()
     wanted = names_in(options.profile)
     if not wanted:  # probably an unset variable in a deployment script
         raise OptionNeeded("profile", "the profile name is empty", for_shared)
@@ -93,9 +96,8 @@ def select_documents(
     applying = [parts for each, parts in zip(parsed, split, strict=True) if each.applies(active)]
     shared = [values for values, _ in applying]
     overrides = [each for _, found in applying for each in found]
-    if not overrides:
-        return shared
-    return [*shared, *in_merge_order(overrides, _with_parents(shared, overrides, wanted))]
+    with_parents = _with_parents(shared, overrides, wanted)
+    return [*shared, *in_merge_order(overrides, with_parents)], {*active, *with_parents}
 
 
 def matches(expression: str, active: Container[str]) -> bool:

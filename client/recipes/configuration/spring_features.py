@@ -1,40 +1,40 @@
 """Checks for features of Spring and Quarkus that change a file's meaning but are not applied."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 from .dotted_names import nest
-from .file_options import FileOptions
 from .paths import below
-from .profiles import DEFAULT_PROFILE, names_in, relaxed, take
-from .values import all_values
+from .profiles import relaxed, take
 
 _IMPORT: Final = ("spring", "config", "import")
-_PLACEHOLDER: Final = re.compile(r"\$\{[\w.-]+[:}]")
+_AROUND_FILE_NAME: Final = re.compile(r"^(?:optional:)?(?:file:|classpath:)?/*|\[\.\w+\]$")
+"""The parts of ``optional:file:.env[.properties]`` that are not the file's name."""
 _SUFFIXES: Final = (".properties", ".yml", ".yaml")
 
 
-def check_imports(values: Mapping[Any, Any]) -> None:
-    """Raise ValueError if the settings are incomplete without another file."""
-    if take(values, _IMPORT)[0]:
-        raise ValueError(
-            f"{'.'.join(_IMPORT)} is not followed; copy the imported settings into this file, and "
-            "remove the import"
-        )
-
-
-def check_profile_files(file: Path, options: FileOptions) -> None:
-    """Raise ValueError if a selected profile has a file of its own, as in application-prod.yml."""
-    profiles = [each for each in names_in(options.profile) if each != DEFAULT_PROFILE]
-    for name in (f"{file.stem}-{each}{suffix}" for each in profiles for suffix in _SUFFIXES):
+def check_imports(file: Path, documents: Iterable[Mapping[Any, Any]]) -> None:
+    """Raise ValueError if a document imports a file that is next to its own."""
+    for location in (each for document in documents for each in take(document, _IMPORT)[0]):
+        name = _AROUND_FILE_NAME.sub("", location)
         if (file.parent / name).is_file():
             raise ValueError(
-                f"the profile also has settings in {name}, which is not read; move them into "
-                f"this file, or pass {options.spell('profile', DEFAULT_PROFILE)} and publish "
-                f"{name} to its own environment"
+                f"{'.'.join(_IMPORT)} names {name}, which is not read; copy its settings into "
+                "this file, and remove the import"
             )
+
+
+def check_profile_files(file: Path, profiles: Iterable[str]) -> None:
+    """Raise ValueError if an active profile has a file of its own, as in application-prod.yml."""
+    for profile in sorted(profiles):
+        for name in (f"{file.stem}-{profile}{suffix}" for suffix in _SUFFIXES):
+            if (file.parent / name).is_file():
+                raise ValueError(
+                    f"the profile {profile} also has settings in {name}, which is not read; move "
+                    "them to the end of this file, under that profile, and delete that file"
+                )
 
 
 def check_relaxed_names(documents: Sequence[Mapping[Any, Any]]) -> None:
@@ -55,15 +55,3 @@ def _add_spellings(earlier: dict[Any, Any], values: Mapping[Any, Any], path: str
         inner = earlier.setdefault(relaxed(name), {}).setdefault(name, {})
         if isinstance(value, Mapping):
             _add_spellings(inner, value, below(path, name))
-
-
-def has_framework_settings(documents: Sequence[Mapping[Any, Any]]) -> bool:
-    """Return whether a file belongs to a Spring or Quarkus application."""
-    roots = {str(name).partition(".")[0] for document in documents for name in document}
-    return not roots.isdisjoint(("spring", "quarkus"))
-
-
-def paths_with_placeholders(values: Mapping[Any, Any]) -> list[str]:
-    """Return the settings that have a placeholder such as ``${DB_HOST}``."""
-    texts = ((path, value) for path, value in all_values(values) if isinstance(value, str))
-    return [path for path, text in texts if _PLACEHOLDER.search(text)]

@@ -5,7 +5,7 @@ from hypothesis import strategies as st
 FRAGMENTS = [
     *"'\"\\$`#!=:.,;&|<>*?~%@-_[]{}() \t\n\r\f\0\x1b\x7f\x85\xa0\u2028\ufeffé你😀aA01",
     *("${A}", "${A:-x}", "$(echo x)", "$A", "\\\\", "\\n", "\\u", "---", "<<", "__", "export "),
-    *("null", "off", "1e3", "0x1F", "12:30", "2026-01-31", "2026-01-31 09:00:00"),
+    *("<%= a %>", "null", "off", "1e3", "0x1F", "12:30", "2026-01-31", "2026-01-31 09:00:00"),
 ]
 """Text that has a special meaning in at least one format."""
 
@@ -45,7 +45,6 @@ OVERSIZED = {
     "wide.env": (f"A={'x' * 100_000}\nB={'${A}' * 10_000}", SIZE),
     "deep.env": ("A__" * 100_000 + "A=1", DEPTH),
     "defaults.env": ("A=" + "${B:-" * 100_000, DEPTH),
-    "doubling.ini": (_repeated("a0=x\n", lambda n: f"a{n}={f'%(a{n - 1})s' * 9}\n", 10), SIZE),
     "defaults.ini": (_repeated(f"[DEFAULT]\na={'x' * 100_000}\n", "[s{}]\n".format, 100), SIZE),
     "deep.toml": ("a." * 100_000 + "a=1", DEPTH),
     "deep.properties": ("a." * 100_000 + "a=1", DEPTH),

@@ -14,7 +14,7 @@ timeout = 5
 
 [db]  # see [cache]
 Host: a=b;c
-path = %(root)s/db, 100%%
+path = %(here)s/db, 100%
 TIMEOUT = 7
 hosts =
     a = 1
@@ -22,17 +22,17 @@ hosts =
     c
 
 [cache.local]
-color = #fff
+color = a#fff
 """
 VALUES = {
     "db": {
         "Root": "/srv",
         "TIMEOUT": "7",
         "Host": "a=b;c",
-        "path": "/srv/db, 100%",
+        "path": "%(here)s/db, 100%",
         "hosts": "\na = 1\nc",
     },
-    "cache.local": {"Root": "/srv", "timeout": "5", "color": "#fff"},
+    "cache.local": {"Root": "/srv", "timeout": "5", "color": "a#fff"},
 }
 
 
@@ -47,7 +47,7 @@ def load(tmp_path):
 
 def test_sections_have_the_values_that_configparser_gives(load):
     assert load(TEXT) == VALUES
-    parser = configparser.ConfigParser()
+    parser = configparser.ConfigParser(interpolation=None)
     parser.read_string(TEXT.replace("  # see [cache]", ""))
     for section, values in VALUES.items():
         assert {name.lower(): value for name, value in values.items()} == dict(parser[section])
@@ -55,13 +55,16 @@ def test_sections_have_the_values_that_configparser_gives(load):
 
 def test_other_names_and_a_windows_editor(load):
     assert load("\ufeff" + TEXT.replace("\n", "\r\n"), "setup.cfg") == VALUES
-    assert load(TEXT, "my.cnf", format="ini") == VALUES
+    assert load(TEXT, "my.cnf") == load(TEXT, "a.conf", format="ini") == VALUES
 
 
 @pytest.mark.parametrize(
     ("text", "values"),
     [
         ("", {}),
+        ("skip-name-resolve\nb =", {"skip-name-resolve": "true", "b": ""}),
+        ('a = "#fff ; %%" ; b\nc = \'"%(a)s"\'', {"a": "#fff ; %%", "c": '"%(a)s"'}),
+        ("format = [%(name)s] %(message)s", {"format": "[%(name)s] %(message)s"}),
         ("a = 80%\n[ b ]\n[DEFAULT]\nc = 1", {"a": "80%", "b": {"c": "1"}}),
         ("[DEFAULT]\na = 1", {"DEFAULT": {"a": "1"}}),
         ("[a]\n  b = 1\n  c = x\n    y==2", {"a": {"b": "1", "c": "x\ny==2"}}),
@@ -82,14 +85,17 @@ def test_dotted_sections_are_nested_on_request(load):
         ("a = 1\nA = hunter2", "line 3 sets A again"),
         ("[db]", r"line 2 repeats \[db\]"),
         ("[db ]", r"\[db\] has the name of another section"),
-        ("hunter2", "line 2 must have the form"),
+        ("a hunter2", "line 2 must have the form"),
         ("[cache] a = hunter2", "line 2 has text after a section header"),
         ("a = hunter2 ; old", "line 2 has a ; or # that may start a comment"),
         ("a = # hunter2", "line 2 has a ; or # that may start a comment"),
-        ('a = "hunter2"', "line 2 has quotes"),
+        *((f"a = {each}hunter2", "line 2 has a ; or # that may start") for each in ";#"),
+        (r'a = "hunter2\"b"', "line 2 has an escaped quote"),
+        ("a = hunter2%%", "line 2 has %%"),
+        ("a\n b = hunter2", "line 3 is indented under a name without a value"),
         ("a = 1\n b = hunter2", "line 2 has a value that continues with an indented setting"),
-        ("a = %(hunter2)s", "line 2 has a .* that is not set .* write %%"),
-        ("a = %(a)s", "line 2 has references that are circular"),
+        ("a = 1\nb = hunter2%(A)s", "line 3 has .* may refer to the setting a; .* in quotes"),
+        ("b = %(a)s\n[DEFAULT]\na = hunter2", "line 2 has .* may refer to the setting a"),
     ],
 )
 def test_a_rejection_names_the_line_and_omits_the_value(load, text, message):

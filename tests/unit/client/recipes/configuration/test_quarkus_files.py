@@ -51,7 +51,6 @@ def test_prefixes_are_kept_on_request():
     values, [warning] = decode_settings(b"'%prod': {a: 1}", "yaml", options)
     assert values == {"%prod": {"a": 1}}
     assert "profiles prod, which were not applied" in warning
-    assert "dotted_names='keep'" in encode_settings(values, "yaml")[1][0]
 
 
 def test_a_profile_can_override_one_item_of_a_list():

@@ -20,7 +20,7 @@ def load(tmp_path):
 @pytest.mark.parametrize(
     ("text", "values"),
     [
-        ("! comment\ndb.url = jdbc:h2:${DIR}#x", {"db": {"url": "jdbc:h2:${DIR}#x"}}),
+        ("! comment\ndb.url = jdbc:h2:\\${DIR}#x", {"db": {"url": "jdbc:h2:${DIR}#x"}}),
         (r"greeting=\u4f60\u597d\n", {"greeting": "你好\n"}),
         ("hosts[1].port=2\nhosts[0].port=1", {"hosts": [{"port": "1"}, {"port": "2"}]}),
         ("pages[404]=a\nserver.0=b", {"pages": {"404": "a"}, "server": {"0": "b"}}),
@@ -225,21 +225,35 @@ def test_an_override_that_needs_relaxed_binding_is_rejected(load):
     assert load("a.yml", text.replace("maxSize", "max-size"), profile="prod")["db"]["ab"] == 3
 
 
+def test_names_are_not_relaxed_without_a_profile(load):
+    assert load("a.yml", "m: 1\n---\nM: 2") == {"m": 1, "M": 2}
+
+
 @pytest.mark.parametrize("name", ["a.yml", "a.properties"])
-def test_an_import_is_rejected(load, name):
-    with pytest.raises(InvalidArgument, match=r"spring\.config\.import is not followed"):
-        load(name, "spring.config.import: optional:file:db.yml")
+@pytest.mark.parametrize(
+    "location", ["db.yml", "optional:file:./db.yml", "classpath:/db.yml[.yml]"]
+)
+def test_an_import_is_rejected_only_if_the_file_is_there(load, name, location):
+    text = f"spring.config.import: optional:configserver:,{location}"
+    assert location in str(load(name, text))
+    load("db.yml", "a: 1")
+    with pytest.raises(InvalidArgument, match=r"import names \S*db\.yml, which is not read"):
+        load(name, text)
 
 
-def test_a_profile_with_its_own_file_is_rejected(load):
-    assert load("application-prod.yml", "a: 2", profile="prod") == {"a": 2}
-    assert load("application.yml", "a: 1", profile="default") == {"a": 1}
-    with pytest.raises(InvalidArgument, match=r"also has settings in application-prod\.yml"):
-        load("application.yml", "a: 1", profile="eu,prod")
-
-
-def test_placeholders_are_reported_by_name(load, logged):
-    assert load("a.yml", "greeting: Hello ${name}") == {"greeting": "Hello ${name}"}
-    load("a.yml", "spring:\n  url: ${URL:hunter2}")
-    load("a.properties", "db.host=${HOST}")
-    assert [each["reason"].rpartition(": ")[2] for each in logged] == ["spring.url", "db.host"]
+@pytest.mark.parametrize(
+    ("text", "selected", "separate"),
+    [
+        ("a: 1", "eu,prod", "prod"),
+        ("a: 1", "default", "default"),
+        ("spring.profiles.group.prod: db", "prod", "db"),
+        ("spring.profiles.include: common", "default", "common"),
+        ("quarkus.config.profile.parent: common", "prod", "common"),
+    ],
+)
+def test_an_active_profile_with_its_own_file_is_rejected(load, text, selected, separate):
+    load("application-unused.yml", "a: 3")
+    load("application.yml", text, profile=selected)
+    assert load(f"application-{separate}.yml", "a: 2", profile=separate) == {"a": 2}
+    with pytest.raises(InvalidArgument, match=rf"application-{separate}\.yml, .* move them to"):
+        load("application.yml", text, profile=selected)

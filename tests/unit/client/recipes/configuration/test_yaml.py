@@ -23,10 +23,12 @@ OCTAL = (
     "a number with a leading zero, which is octal only in YAML 1.1: "
     "convert it to decimal without the zero, or put it in quotes"
 )
-STRING_IN_1_1 = (
-    "a number that is a string in YAML 1.1: "
-    "write it in a form such as 15, 0.5 or 1.0e+3, or put it in quotes"
+STRING_IN_1_1 = "a number that is a string in YAML 1.1: {}, or put it in quotes"
+EXPONENT = STRING_IN_1_1.format(
+    "add a decimal point and the exponent's sign, as in 1.0e-3 or 1.0e+3"
 )
+ZERO = "a number with a leading zero, which would be lost: remove the zero, or put it in quotes"
+HINT = "; a model (model= or --model) can also decide"
 NUMBER_IN_1_1 = (
     "a string that is a number in YAML 1.1: write the number in decimal, or put it in quotes"
 )
@@ -36,17 +38,18 @@ SWITCHES = {
     "Yes": BOOLEAN.format("Yes", "true"),
     "0644": OCTAL,
     "-012": OCTAL,
-    "08540": STRING_IN_1_1,
-    "0o14": STRING_IN_1_1,
-    "1e3": STRING_IN_1_1,
-    ".5e3": STRING_IN_1_1,
+    "08540": ZERO,
+    "007": ZERO,
+    "0o14": STRING_IN_1_1.format("write it in a form such as 15 or -0.5"),
+    "1e-3": EXPONENT,
+    ".5e3": EXPONENT,
     "12:30": NUMBER_IN_1_1,
     "0x_": NUMBER_IN_1_1,
     "-0b__": NUMBER_IN_1_1,
 }
 """The message for each value. Messages omit values that may be secrets."""
 SAME = [
-    *("true", "12", "-1.5", "0x1F", "007", "1_000", ".inf", ".nan", "text", "2026-01-02", "~", "y"),
+    *("true", "12", "-1.5", "0x1F", "0", "1_000", ".inf", ".nan", "text", "2026-01-02", "~", "y"),
     *("'off'", '"12:30"', "!!str off", "&x !!str off", "|\n  off"),
     *("!!bool off", "!!int 12", "!!float 1e3", "1.10", "1.0e+3", "0b11", "-0", "1."),
 ]
@@ -59,7 +62,7 @@ def load(text):
 def rejection(text):
     with pytest.raises(ValueError, match="line") as caught:
         load(text)
-    return str(caught.value)
+    return str(caught.value).removesuffix(HINT)
 
 
 @pytest.mark.parametrize("text", SWITCHES)
@@ -73,6 +76,11 @@ def test_ambiguous_keys_should_be_quoted(text: str) -> None:
     problem = SWITCHES[text].partition(": ")[0]
     for written in (f"{text}: 1\n", f"a: {{{text}: 25}}"):
         assert rejection(written) == f"line 1 has {problem}: put it in quotes"
+
+
+def test_the_rejection_mentions_models():
+    with pytest.raises(ValueError, match="model= or --model"):
+        load("a: off")
 
 
 @pytest.mark.parametrize("text", ["0o_", "-_", "._", "+._e+1"])
