@@ -21,6 +21,7 @@ lazy from ..formats.yaml_scalars import Scalar, with_values
 
 _SYNTAXES: Final = {"yaml": "YAML", "json": "JSON", "jsonc": "JSON"}
 _OTHER_SUFFIX: Final = "; for YAML or JSON, the name must end in .yaml or .json"
+_WITHOUT_SCHEMA: Final = ("balancer_options", "balancers", "grpc_options")
 _MAX_REPARSED_CHARACTERS: Final = 200_000
 _VARIABLE: Final = re.compile(r"^(export +)?[A-Z][A-Z\d_]* *=", re.MULTILINE)
 _ENV_ADVICE: Final = (
@@ -123,7 +124,15 @@ def _parse_yaml(text: str) -> Any:
         raise ValueError(f"it has {len(documents)} documents; keep only one")
     document = documents[0] if documents else {}
     check_depth(document)  # aliases add depth that the parser does not see
+    table = document.get("etcd_pinwheel", document) if isinstance(document, dict) else None
+    if isinstance(table, dict):
+        with_values([table.get(name) for name in _WITHOUT_SCHEMA], _check_unambiguous)
     return with_values(document, _scalar_value)
+
+
+def _check_unambiguous(scalar: Scalar) -> None:
+    if scalar.is_ambiguous:
+        raise ValueError(scalar.describe_ambiguity())
 
 
 def _scalar_value(scalar: Scalar) -> Any:

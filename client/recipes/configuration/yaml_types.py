@@ -4,24 +4,39 @@ The choice comes after profiles are selected and names are nested, when each sca
 path. So an alias is decided separately at each use, and a value that does not apply is ignored.
 """
 
+from annotationlib import Format
 from collections.abc import Iterator, Mapping, Sequence, Set
-from datetime import time
+from datetime import time, timedelta
 from enum import Enum
 from ipaddress import IPv6Address
 from numbers import Number
 from pathlib import PurePath
 from types import NoneType
-from typing import Any, Final, Literal, NewType, TypeAlias, TypeAliasType, get_args, get_origin
+from typing import (
+    Any,
+    Final,
+    Literal,
+    NewType,
+    TypeAlias,
+    TypeAliasType,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
 
-lazy from pydantic import SecretBytes, SecretStr
+lazy from pydantic import BeforeValidator, PlainValidator, SecretBytes, SecretStr, WrapValidator
 
 from ...formats.yaml_scalars import Scalar, with_values
 from ..mirroring.decoding import is_typed_dict
-from .model_paths import types_at
+from .model_paths import routes, types_at
 from .values import Section
 
 Types: TypeAlias = Sequence[Any]
 _UNKNOWN: Final[Types] = (Any,)
+
+
+class _Converted:
+    """A mark among a field's types: one of the model's validators sees the value first."""
 
 
 def decide_scalars(
@@ -53,6 +68,8 @@ class _Decider:
         return with_values(value, lambda each: self._scalar(each, _UNKNOWN))  # !!set or !!pairs
 
     def _section(self, values: Mapping[Any, Any], types: Types) -> dict[Any, Any]:
+        if sum(map(_has_fields, types)) > 1:
+            types = [kind for kind in types if self._has_tags_of(kind, values)] or types
         name_types = [each for kind in types for each in _name_types(kind)]
         section: dict[Any, Any] = {}
         for written, inner in values.items():
@@ -64,7 +81,22 @@ class _Decider:
             section[name] = self.decide(inner, inner_types)
         return section
 
+    def _has_tags_of(self, kind: Any, values: Mapping[Any, Any]) -> bool:
+        """Return whether a section fits the ``Literal`` fields of a union's member."""
+        for name, value in values.items() if _has_fields(kind) else ():
+            types = self._inside([kind], str(name))
+            is_tag = bool(types) and all(map(_is_literal, types))
+            is_scalar = isinstance(value, Scalar)
+            meanings = (value.value, value.value_1_1) if is_scalar else (with_values(value),)
+            if is_tag and not any(_accepts(types, each) for each in meanings):
+                return False
+        return True
+
     def _scalar(self, scalar: Scalar, types: Types, *, is_name: bool = False) -> Any:
+        if _Converted in types and not scalar.is_ambiguous:
+            return scalar.value
+        if timedelta in types and scalar.text.count(":") == 2:
+            return scalar.text  # In base 60, it is the same duration in seconds.
         meanings = [scalar.value, scalar.value_1_1] if scalar.is_ambiguous else [scalar.value]
         accepted = [each for each in meanings if _accepts(types, each)]
         if not accepted and _accepts(types, scalar.text):
@@ -90,9 +122,36 @@ class _Decider:
 
 
 def _types_inside(kind: Any, step: str | int) -> Types:
+    if kind is _Converted:
+        return [kind]
     if _is_subclass(kind, Set):  # A set has no paths, but a file writes it as a list.
         return _alternatives(next(iter(get_args(kind)), Any))
-    return [each for inner in types_at(kind, (step,)) for each in _alternatives(inner)]
+    found = routes(kind, (step,))
+    if not found and not getattr(kind, "model_config", {}).get("case_sensitive", True):
+        found = routes(kind, (str(step).lower(),))  # A BaseSettings ignores the case of names.
+    types = [each for route in found for each in _alternatives(route.kind)]
+    if _has_fields(kind) and any(_is_converted(kind, route.steps[0]) for route in found):
+        types.append(_Converted)
+    return types
+
+
+def _is_converted(kind: Any, field: str | int) -> bool:
+    """Return whether a validator receives a field's input before its type is checked."""
+    if decorators := getattr(kind, "__pydantic_decorators__", None):
+        validators = [each.info for each in decorators.field_validators.values()]
+        validators = [each for each in validators if {field, "*"} & set(each.fields)]
+        validators += [each.info for each in decorators.model_validators.values()]
+        if any(each.mode != "after" for each in validators):
+            return True
+    hints = get_type_hints(get_origin(kind) or kind, include_extras=True, format=Format.FORWARDREF)
+    pending, seen = [hints.get(str(field))], set[int]()
+    for part in pending:
+        if isinstance(part, BeforeValidator | PlainValidator | WrapValidator):
+            return True
+        if id(part) not in seen:  # An alias may be recursive.
+            seen.add(id(part))
+            pending += [part.__value__] if isinstance(part, TypeAliasType) else get_args(part)
+    return False
 
 
 def _alternatives(annotation: Any) -> list[Any]:
@@ -128,17 +187,23 @@ def _is_meant_for(kind: Any, value: Any) -> bool:
     """
     if kind is Any:
         return True
-    if get_origin(kind) is Literal or _is_subclass(kind, Enum):
+    if _is_literal(kind) or _is_subclass(kind, Enum):
         members = (getattr(each, "value", each) for each in get_args(kind) or kind)
         return any(type(each) is type(value) and each == value for each in members)
     if kind is bool:
         return isinstance(value, bool)
-    if _is_subclass(kind, Number):
+    if _is_subclass(kind, Number, timedelta):
         return isinstance(value, int | float) and not isinstance(value, bool)
     if _is_subclass(kind, str, bytes, PurePath, time, IPv6Address, SecretStr, SecretBytes):
         return isinstance(value, str)
-    # Any other class, such as timedelta, may have its own conversions
-    return not (_is_subclass(kind, NoneType, Mapping, Sequence, Set) or _has_fields(kind))
+    # Any other class, such as date, may have its own conversions
+    return not (
+        _is_subclass(kind, NoneType, _Converted, Mapping, Sequence, Set) or _has_fields(kind)
+    )
+
+
+def _is_literal(kind: Any) -> bool:
+    return get_origin(kind) is Literal
 
 
 def _has_fields(kind: Any) -> bool:

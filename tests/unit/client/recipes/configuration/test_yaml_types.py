@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Annotated, Any, Literal, NewType, TypedDict
 
 import pytest
-from pydantic import BaseModel, Field, SecretStr
+from pydantic import BaseModel, BeforeValidator, Field, SecretStr, field_validator
 from pydantic_settings import BaseSettings
 
 from etcd_pinwheel import Config, ConfigError, InvalidArgument, load_settings
@@ -23,6 +23,7 @@ class Switches(TypedDict):
 
 
 type Switch = bool | None
+type Converted = Annotated[str, BeforeValidator(str)]
 Code = NewType("Code", str)
 
 
@@ -45,6 +46,12 @@ def load(tmp_path):
         *((kind, "12:30", "12:30") for kind in (str, time)),
         (int, "0o17", 15),
         (int, "08", 8),
+        (int, "007", 7),
+        (timedelta, "1:30:00", "1:30:00"),
+        (timedelta, "1e3", 1000.0),
+        (Converted, "false", False),
+        (Converted, "off", "off"),
+        (list[Converted | None], "[1.10]", [1.1]),
         (float, "1e3", 1000.0),
         (str | None, "null", None),
         (int | str, "12", 12),
@@ -68,6 +75,7 @@ def test_the_type_decides(load, kind, text, value):
         *((kind, "off") for kind in (bool | str, int, Any, object)),
         *((kind, "12:30") for kind in (int, int | str, timedelta)),
         (float | str, "1e3"),
+        (int | str, "007"),
         (dict, "{on: 1}"),
         (list, "[off]"),
         (dict[int, str], "{0644: a}"),
@@ -121,6 +129,30 @@ def test_the_model_decides_for_a_file_of_defaults(tmp_path):
     assert read_defaults(tmp_path / "a.yaml", Variables) == {"closed": False}
 
 
+def test_a_settings_model_ignores_the_case_of_names(load):
+    class Variables(BaseSettings, env_prefix="APP_"):
+        closed: bool
+
+    assert load("CLOSED: off", Variables) == {"CLOSED": False}
+
+
+def test_a_tag_selects_the_member_of_a_union(load):
+    text = make_dataclass("Text", [("kind", Literal["text"]), ("value", str)])
+    flag = make_dataclass("Flag", [("kind", Literal["flag"]), ("value", bool)])
+    model = dict[str, Annotated[text | flag, Field(discriminator="kind")]]
+    values = load("a: {value: off, kind: flag}\nb: {kind: text, value: off}", model)
+    assert (values["a"]["value"], values["b"]["value"]) == (False, "off")
+
+
+def test_a_validator_gets_the_value_that_both_versions_agree_on(load):
+    class Model(BaseModel):
+        converted: str
+        plain: str
+        _convert = field_validator("converted", mode="before")(lambda value: str(value))
+
+    assert load("converted: false\nplain: false", Model) == {"converted": False, "plain": "false"}
+
+
 def test_the_configuration_of_the_client_follows_its_schema(tmp_path):
     file = tmp_path / "etcd.yaml"
     file.write_text("app: {closed: off}\netcd_pinwheel: {sync_interval: off, timeout: 1e1}")
@@ -132,3 +164,14 @@ def test_the_configuration_of_the_client_follows_its_schema(tmp_path):
         file.write_text(text)
         with pytest.raises(ConfigError, match=text.partition(":")[0]):
             Config.from_toml(file)
+
+
+@pytest.mark.parametrize("table", ["grpc_options", "balancer_options", "balancers"])
+def test_the_options_of_the_client_that_have_no_schema_must_be_unambiguous(tmp_path, table):
+    file = tmp_path / "etcd.yaml"
+    for text in (f"{table}:\n  a: off", f"etcd_pinwheel:\n  {table}: {{a: off}}"):
+        file.write_text(text)
+        with pytest.raises(ConfigError, match=r"line 2 has off, .* write false"):
+            Config.from_toml(file)
+    file.write_text(f"app: {{{table}: {{a: off}}}}\netcd_pinwheel: {{timeout: 3}}")
+    assert Config.from_toml(file).timeout == 3
