@@ -146,7 +146,7 @@ def _read(obj: Any, client: dict[str, Any], env: str, *, is_reload: bool) -> dic
     )
     if not interpret:
         values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
-    return dict(resolved(values, literal(read_secrets(values, resolve)).__getitem__))
+    return dict(resolved(values, literal(read_secrets(values, resolve, dict, app)).__getitem__))
 
 
 def _apply(obj: Any, values: dict[str, Any], env: str, key: str | None, validate: bool) -> None:

@@ -90,9 +90,9 @@ def _read_offline(
 
 
 def read_secrets(
-    values: Mapping[str, Any], resolve: Callable[[str], object] | None
+    values: Mapping[str, Any], resolve: Callable[[str], object] | None, model: Any, app: str
 ) -> dict[str, Any]:
     """Return the secret for each reference by name, and record it. Raises SettingsError."""
     if secrets := SecretResolver(resolve).secrets_of(values):
-        RESOLVED.record(values, secrets)
+        RESOLVED.record(values, secrets, model, app)
     return secrets

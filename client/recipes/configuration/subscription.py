@@ -47,7 +47,7 @@ class Subscription:
     def __init__(self, path: WatchedPath, function: Callable[[Any], object], known: Any) -> None:
         self.path = path
         self.function = function
-        self.known = known
+        self.known: Any = known
         self.failure = ""
         """Why the callback's latest call failed, or an empty string."""
 

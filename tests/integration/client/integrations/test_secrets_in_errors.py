@@ -146,3 +146,16 @@ def test_other_dynaconf_errors_keep_their_details():
 def test_a_secret_from_dynaconf_is_not_published():
     with pytest.raises(InvalidArgument, match=r"DB\.login holds a resolved secret"):
         RESOLVED.check_absent(from_dynaconf("admin"))
+
+
+def test_the_mask_is_recognized_under_the_name_of_its_field():
+    class Account(pydantic.BaseModel):
+        key: pydantic.SecretStr = pydantic.Field(alias="login")
+
+    class Settings(Base):
+        db: Account
+
+    dump = Settings().model_dump(mode="json")
+    RESOLVED.check_absent(dump, "another")
+    with pytest.raises(InvalidArgument, match=r"db\.key holds a resolved secret"):
+        RESOLVED.check_absent(dump, "app")

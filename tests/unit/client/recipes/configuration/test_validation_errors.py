@@ -126,7 +126,7 @@ def test_a_long_list_of_problems_is_cut():
 
 def test_the_error_of_a_resolver_is_not_quoted():
     with pytest.raises(SettingsError, match=r"^cannot resolve secret 's': ValueError$") as caught:
-        read_secrets({"x": REFERENCE}, lambda _: int("hunter2"))
+        read_secrets({"x": REFERENCE}, lambda _: int("hunter2"), dict, "shop")
     assert caught.value.__context__ is None
 
 
