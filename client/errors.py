@@ -41,7 +41,7 @@
      +- SettingsError             settings are missing or fail validation   (ValueError)
          +- SettingsConflict      the releases have changed since based_on
          +- CanaryEnded           the release is not a running canary
-         +- CanaryRejected        a selected instance rejected the release to promote
+         +- CanaryRejected        the release to promote is invalid for an instance, or outdated
      +- MirrorConflict            a mirror would destroy data, or another mirror took over
      +- WaitTimedOut              waiting for a watch, lock or election timed out   (TimeoutError)
      +- StreamError               a watch, lease or snapshot ended abnormally
@@ -186,7 +186,7 @@ class CanaryEnded(SettingsError):
 
 
 class CanaryRejected(SettingsError):
-    """An instance that a canary selects has rejected its release, so it was not promoted."""
+    """A canary was not promoted: a selected instance rejected it, or it lacks a later change."""
 
 
 class MirrorConflict(EtcdError):

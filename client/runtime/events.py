@@ -412,7 +412,7 @@ def settings_fallback(app: str, env: str, reason: str) -> None:
 
 
 def settings_canary(app: str, env: str, release: int, reach: str) -> None:
-    """Log how many instances a canary selects, when it is started, widened or resumed."""
+    """Log how many instances a canary selects, when it is started, changed or promoted."""
     fields = {"app": app, "env": env, "release": release, "reach": reach}
     _log_if_configured("info", "settings_canary", fields)
 

@@ -1,14 +1,16 @@
 """The methods that start, change and end canary releases."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
-from typing import Final, Literal
+from typing import Any, Literal
 
 from ...arguments import flag, whole_number
-from ...errors import CanaryEnded, CanaryRejected, InvalidArgument, SettingsConflict, SettingsError
+from ...errors import CanaryEnded, InvalidArgument, SettingsConflict, SettingsError
 from ...operations.txn import Txn, put
 from ...recipes.configuration.canary_history import Rollout
 from ...recipes.configuration.model import Values
+from ...recipes.configuration.promotion import check_promotion, overwritten
 from ...recipes.configuration.reach import Reach
 from ...recipes.configuration.release import (
     Canary,
@@ -24,8 +26,6 @@ from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...runtime import events
 from .release_reports import AudienceSearch
 from .release_writer import AsyncReleaseWriter, author_name
-
-MAX_NAMED_INSTANCES: Final = 5
 
 
 class AsyncReleaseCanaries(AsyncReleaseWriter):
@@ -100,10 +100,14 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
         audience = await self._audience(await self._head(based_on))
 
         def move(pointer: Pointer, number: int) -> Pointer:
-            return pointer.start_trial(replace(limits, release=number))
+            moved = pointer.start_trial(replace(limits, release=number))
+            self._check_reach(audience.reach(moved, number), number)
+            return moved
 
         release, pointer = await self._add(stored, author, comment, based_on, move)
-        return replace(release, reach=self._log_reach(audience, pointer, release.number))
+        reach = audience.reach(pointer, release.number)
+        self._log_reach(reach, release.number)
+        return replace(release, reach=reach)
 
     async def widen_trial(
         self,
@@ -141,10 +145,12 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
         while True:
             head = await self._head(based_on)
             canary = _with_limits(await self._running(head, number), labels, percent)
-            audience = await self._audience(head)
             moved = head.pointer.start_trial(canary)
+            reach = (await self._audience(head)).reach(moved, number)
+            self._check_reach(reach, number)
             if after := await self._move(head, moved, Txn()):
-                return CanaryChange(canary, after.token, self._log_reach(audience, moved, number))
+                self._log_reach(reach, number)
+                return CanaryChange(canary, after.token, reach)
 
     async def promote(
         self,
@@ -160,36 +166,40 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
 
         Args:
             number: The canary's release number. If that release is active, nothing changes.
-            force: Whether to promote even if selected instances have rejected the release.
+            force: Whether to promote in spite of the reasons for ``CanaryRejected``.
             author: The author to record. None uses this process's user name.
             based_on: A token from :meth:`state`, or the number of the release that must be active.
                 None skips the check.
 
         Returns:
-            The canary, and the other canaries that ended.
+            The canary, and the other canaries that ended. Its ``reach`` counts the instances
+            whose reports were checked, and is also logged.
 
         Raises:
-            CanaryRejected: A selected instance reports that it could not apply the release.
+            CanaryRejected: A selected instance reports that it could not apply the release, or
+                the release lacks a change that became active after the canary started.
             CanaryEnded: The release is not a running canary. Use :meth:`rollback` instead.
             SettingsConflict: The state does not match ``based_on``.
             SettingsError: The release does not exist.
         """
         flag("force", force)
-        await self.get(whole_number("number", number, 1))
+        release = await self.get(whole_number("number", number, 1))
         while True:
             head = await self._head(based_on)
             if head.pointer.release == number and not head.pointer.canary(number):
                 return CanaryChange(None, head.token)
             canary = await self._running(head, number)
+            reach = (await self._audience(head)).reach(head.pointer, number)
             if not force:
-                audience = await self._audience(head)
-                self._check_accepted(audience.reach(head.pointer, number), number)
+                check_promotion(self._layer, number, reach, await self._overwritten(head, release))
+                self._check_reach(reach, number)
             moved = head.pointer.publish(number)
             ended = tuple(each for each in head.pointer.trials_until(moved) if each != canary)
             record = await self._record(head, "promoted", canary, author, ended)
             if after := await self._move(head, moved, Txn().then(put(*record))):
+                self._log_reach(reach, number)
                 self._log_ended(number, ended)
-                return CanaryChange(canary, after.token, ended_trials=ended)
+                return CanaryChange(canary, after.token, reach, ended)
 
     async def end_trial(
         self, number: int, *, author: str | None = None, based_on: BasedOn = None
@@ -199,7 +209,8 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
         Its instances return to the active release, unless they are in another canary.
 
         Args:
-            number: The canary's release number. If it is not running, nothing changes.
+            number: The canary's release number. If it is neither running nor active, nothing
+                changes.
             author: The author to record. None uses this process's user name.
             based_on: A token from :meth:`state`, or the number of the release that must be active.
                 None skips the check.
@@ -208,6 +219,8 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
             The canary, which is None if it was not running.
 
         Raises:
+            CanaryEnded: The release is active, for example because it has just been promoted. Use
+                :meth:`rollback` instead.
             SettingsConflict: The state does not match ``based_on``.
         """
         whole_number("number", number, 1)
@@ -215,8 +228,13 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
             head = await self._head(based_on)
             if (canary := head.pointer.canary(number)) is None:
                 if number == head.pointer.release:  # The caller may believe that it is gone.
-                    reason = f"release {number} is active, not a canary; roll back to withdraw it"
-                    events.settings_doubtful(f"end_trial of {self._layer}", reason)
+                    promotion = (await self._rollout(number)).last("promoted")
+                    previous = promotion.previous if promotion else 0
+                    target = f"release {previous}" if previous else "an earlier release"
+                    raise CanaryEnded(
+                        f"release {number} of {self._layer} is active on all instances, not a"
+                        f" canary; to withdraw it, use rollback with {target}"
+                    )
                 return CanaryChange(None, head.token)
             record = await self._record(head, "aborted", canary, author)
             moved = head.pointer.end_trial(number)
@@ -252,18 +270,22 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
             refusal = f"cannot resume canary {number} of {self._layer}"
             if head.pointer.canary(number):
                 raise SettingsError(f"{refusal}: it is running")
-            if (abort := rollout.last("aborted")) is None:
+            abort = rollout.last("aborted")
+            if abort is None and number > head.pointer.release:
                 raise SettingsError(f"{refusal}: no abort is recorded; start a new canary")
-            if rollout.revision != head.revision:
+            # Keys that were copied from another cluster share a revision, so contents must match.
+            is_latest = rollout.revision == head.revision
+            if abort is None or not is_latest or abort.previous != head.pointer.release:
                 raise SettingsConflict(
-                    f"{refusal}: the releases have changed since it was aborted"
+                    f"{refusal}: the releases have changed since it last ran"
                     f" ({head.describe()}); start a new canary"
                 )
-            audience = await self._audience(head)
-            record = await self._record(head, "resumed", abort.canary, author)
             moved = head.pointer.resume([abort.canary])
+            reach = (await self._audience(head)).reach(moved, number)
+            self._check_reach(reach, number)
+            record = await self._record(head, "resumed", abort.canary, author)
             if after := await self._move(head, moved, Txn().then(put(*record))):
-                reach = self._log_reach(audience, moved, number)
+                self._log_reach(reach, number)
                 return CanaryChange(abort.canary, after.token, reach)
 
     async def _running(self, head: Head, number: int) -> Canary:
@@ -277,27 +299,33 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
             " start a new canary, or roll back to that release to activate its values"
         )
 
-    def _check_accepted(self, reach: Reach, number: int) -> None:
-        if not reach.rejected_by:
-            return
-        names = list(dict.fromkeys(reach.rejected_by))  # Worker processes share a name.
-        more = ", ..." if len(names) > MAX_NAMED_INSTANCES else ""
-        raise CanaryRejected(
-            f"release {number} of {self._layer} was rejected by {len(reach.rejected_by)} of"
-            f" {reach.selected} selected instances: {', '.join(names[:MAX_NAMED_INSTANCES])}{more};"
-            " see users() for the errors, and call end_trial() or pass force=True"
+    async def _overwritten(self, head: Head, release: Release) -> list[str]:
+        """Return the settings whose later changes a canary's release would discard."""
+        if release.previous is None or release.previous == head.pointer.release:
+            return []  # Versions before 2.0 record no base.
+        base, active = (
+            await self._values(release.previous),
+            await self._values(head.pointer.release),
         )
+        return overwritten(base, active, release.values)
+
+    async def _values(self, number: int) -> Mapping[str, Any]:
+        """Return the values of a release, which are empty if it is missing or unreadable."""
+        with suppress(SettingsError):
+            return (await self.get(number)).values if number else {}
+        return {}
 
     async def _audience(self, head: Head) -> Audience:
         return await AudienceSearch(self._kv, self._layer).run(head.pointer)
 
-    def _log_reach(self, audience: Audience, pointer: Pointer, number: int) -> Reach:
-        reach = audience.reach(pointer, number)
-        events.settings_canary(self._layer.app, self._layer.env, number, str(reach))
+    def _check_reach(self, reach: Reach, number: int) -> None:
+        """Warn, before a change is written, of a canary without instances. The CLI fails here."""
         if reach.selects_none:
-            reason = f"it {reach}; check the labels, or raise percent"
+            reason = f"it {reach}; check its labels and percentage"
             events.settings_doubtful(f"canary {number} of {self._layer}", reason)
-        return reach
+
+    def _log_reach(self, reach: Reach, number: int) -> None:
+        events.settings_canary(self._layer.app, self._layer.env, number, str(reach))
 
     async def _rollout(self, number: int) -> Rollout:
         return Rollout.parse(await self._kv.get(self._layer.rollout(number)))

@@ -202,13 +202,13 @@ class ReleaseSearch:
         return revision if was_active else 0, None
 
     async def _has_aborted_canary(self, numbers: Mapping[Layer, int]) -> bool:
-        """Look for an abort, which can even follow a promotion that was undone."""
+        """Look for a release that was active, but whose promotion was undone and aborted."""
         for layer, number in numbers.items():
             if number in (0, self._wanted[layer]):
                 continue
             release, _ = await self._release(layer, number)
             was_published = release and release.previous is not None and release.canary is None
-            if not was_published and (await self._rollout(layer, number)).last("aborted"):
+            if not was_published and (await self._rollout(layer, number)).is_withdrawn:
                 return True
         return False
 

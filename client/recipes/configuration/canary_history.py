@@ -44,9 +44,18 @@ class Rollout:
             return self.events[-1]
         return None
 
+    @property
+    def is_withdrawn(self) -> bool:
+        """Whether a promotion was undone and the canary then aborted, although it was active."""
+        return _was_promoted(self.events) and self.last("aborted") is not None
+
     def json_with(self, event: CanaryEvent) -> str:
         """Serialize the record with one more event."""
         return dumps([asdict(each) for each in (*self.events, event)[-MAX_EVENTS:]])
+
+
+def _was_promoted(events: Iterable[CanaryEvent]) -> bool:
+    return any(each.action == "promoted" for each in events)
 
 
 def _event(stored: Any) -> CanaryEvent:
@@ -84,8 +93,14 @@ def outcomes(releases: Sequence[Release], pointer: Pointer) -> dict[int, Outcome
     for release in releases:
         if release.events and (last := release.events[-1]).action != "resumed":
             found[release.number] = Outcome(last.action, last.author, last.time)
-    if pointer.release in found and found[pointer.release].kind != "promoted":
-        found[pointer.release] = Outcome("promoted")  # by an older version
+    # An older version promotes without a record, even after an abort. Later changes reveal that,
+    # because they name the release that was active.
+    changes = (each for release in releases for each in (release, *release.events))
+    recorded = {each.number for each in releases if _was_promoted(each.events)}
+    were_active = ({each.previous for each in changes} - recorded) | {pointer.release}
+    for number, outcome in found.items():
+        if number in were_active and outcome.kind != "promoted":
+            found[number] = Outcome("promoted")
     return {number: each for number, each in found.items() if not pointer.canary(number)}
 
 

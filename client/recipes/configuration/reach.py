@@ -15,8 +15,9 @@ class Reach:
             canary includes gets that one instead.
         total: The number of instances that read these settings.
         unknown: Why the true numbers may be higher, or an empty string if they are exact.
-        selects_none: Whether instances are running and it is certain that none is selected.
+        selects_none: Whether instances are known to be running, and none of those is selected.
         rejected_by: The names of the selected instances that have rejected the release.
+        first_error: The error that the first of those reports.
     """
 
     selected: int
@@ -24,6 +25,7 @@ class Reach:
     unknown: str = ""
     selects_none: bool = False
     rejected_by: tuple[str, ...] = ()
+    first_error: str = ""
 
     def __str__(self) -> str:
         share = f"{self.selected} of {self.total}"

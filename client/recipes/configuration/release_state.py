@@ -45,7 +45,8 @@ class CanaryChange:
     Args:
         canary: The canary with its latest limits, or None if the call changed nothing.
         token: A value for ``based_on`` that stands for the state after the call.
-        reach: The instances that a widened or resumed canary selects. Otherwise None.
+        reach: The instances that the canary selects, or selected before its promotion. None
+            after an abort.
         ended_trials: The other canaries that a promotion ended.
     """
 
@@ -75,8 +76,8 @@ class Head:
     def token(self) -> str:
         """The token for this state.
 
-        The revision reveals changes that were reverted. The digest tells apart the states of two
-        layers or clusters, and those before and after a restore, which can share a revision.
+        The revision reveals changes that were reverted. The digest tells apart two layers, and
+        pointers that share a revision because their keys were copied.
         """
         pointer = self.pointer
         trials = [

@@ -101,48 +101,42 @@ class Audience:
 
     layer: Layer
     readers: Sequence[Report]
-    possible_readers: Sequence[Report]
-    """The older instances of other applications whose reports do not tell."""
     unknown: str
-    """Why some reports are missing, or an empty string."""
+    """Why some instances may be missing, or an empty string."""
 
     @classmethod
     def of(cls, layer: Layer, pointer: Pointer, reports: Iterable[Report], unknown: str) -> Self:
         """Select a layer's instances from the reports of all applications."""
-        readers, possible = [], []
+        readers = []
         for report in reports:
             if layer in report.known_layers():
                 readers.append(report)
             elif report.layers is None and may_read(report.layer, layer):
                 # If it were up to date and inherited an active release, it would list it.
                 would_list_it = pointer.release != 0 and not report.trouble
-                if not would_list_it:
-                    possible.append(report)
-        return cls(layer, readers, possible, unknown)
+                if not would_list_it and not unknown:
+                    unknown = "instances of an older version do not report what they inherit"
+        return cls(layer, readers, unknown)
 
     def reach(self, pointer: Pointer, number: int) -> Reach:
         """Count the instances to which a pointer gives the canary of a release."""
         verdicts = [(each, _is_selected(each, pointer, number)) for each in self.readers]
         selected = [report for report, is_selected in verdicts if is_selected]
         lacks_labels = any(is_selected is None for _, is_selected in verdicts)
-        may_select_others = any(
-            _is_selected(each, pointer, number) is not False for each in self.possible_readers
-        )
-        is_count_exact = not (self.unknown or lacks_labels or may_select_others)
 
         unknown = self.unknown
         if not unknown and lacks_labels:
             unknown = "instances of an older version do not report their labels"
-        if not unknown and self.possible_readers:
-            unknown = "instances of an older version do not report what they inherit"
 
         rejecting = [each for each in selected if each.has_rejected(self.layer, number)]
+        rejecting.sort(key=self._name)
         return Reach(
             len(selected),
             len(self.readers),
             unknown,
-            selects_none=bool(self.readers) and not selected and is_count_exact,
-            rejected_by=tuple(sorted(map(self._name, rejecting))),
+            selects_none=bool(self.readers) and not selected and not lacks_labels,
+            rejected_by=tuple(map(self._name, rejecting)),
+            first_error=rejecting[0].trouble if rejecting else "",
         )
 
     def _name(self, report: Report) -> str:

@@ -3,6 +3,7 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
@@ -14,7 +15,7 @@ from ...errors import (
 )
 from ...keys import prefix_end, text_of
 from ...recipes.configuration.cache_file import Releases
-from ...recipes.configuration.canary_history import Rollout
+from ...recipes.configuration.canary_history import Rollout, outcomes
 from ...recipes.configuration.environments import MissingEnvironment
 from ...recipes.configuration.release import (
     ROOT,
@@ -28,6 +29,8 @@ from ..kv import KV
 
 MAX_LISTED_ENVS: Final = 50
 """The number of environments per application that a message names. Each costs one read."""
+MAX_CHANGES: Final = 20
+"""The number of earlier pointers, and of later releases, that may show how a canary ended."""
 
 
 def newest_releases(kv: KV, layer: Layer, limit: int) -> RangeResult:
@@ -110,15 +113,52 @@ class ReleaseReader:
         return found
 
     def aborted(self, numbers: Mapping[Layer, int]) -> str:
-        """Name a release that the history records as an aborted canary, or return an empty string.
+        """Name a release that is known to be a canary that has ended, or return an empty string.
 
         A failed read also gives an empty string, so that a cache file still works without etcd.
         """
-        with suppress(EtcdError):
-            for layer, number in numbers.items():
-                if Rollout.parse(self._kv.get(layer.rollout(number))).last("aborted"):
-                    return f"release {number} of {layer} is an aborted canary"
+        for layer, number in numbers.items():
+            try:
+                if self._is_ended_canary(layer, number):
+                    return f"release {number} of {layer} is a canary that has ended"
+            except SettingsError:  # A damaged pointer says nothing about the other layers.
+                continue
+            except EtcdError:
+                break
         return ""
+
+    def _is_ended_canary(self, layer: Layer, number: int) -> bool:
+        """Apply the rule of release_search.py: a canary must be running, or have been promoted.
+
+        The evidence is the earlier revisions of the pointer, or else the history.
+        """
+        stored = self._kv.get(layer.pointer)
+        present = Pointer.from_json(stored.value if stored else None)
+        if present.release == number or present.canary(number):
+            return False
+        rollout = Rollout.parse(self._kv.get(layer.rollout(number)))
+        with suppress(Compacted):
+            for _ in range(MAX_CHANGES):
+                if stored is None:
+                    break
+                stored = self._kv.get(layer.pointer, revision=stored.mod_revision - 1)
+                past = Pointer.from_json(stored.value if stored else None)
+                if past.release == number:
+                    return rollout.is_withdrawn
+                if past.canary(number):
+                    return True
+
+        later = self._kv.range(layer.release(number), layer.release(number + MAX_CHANGES))
+        events = read_events(self._kv, layer, later)
+        # The release may be deleted or damaged, while its canary's record remains.
+        releases = {number: Release(number, {}, "", "", "", events=rollout.events)}
+        for each in later:
+            with suppress(SettingsError):
+                if found := layer.release_number(each.key):
+                    release = Release.from_json(found, each.value, any_depth=True)
+                    releases[found] = replace(release, events=events[found])
+        outcome = outcomes(list(releases.values()), present).get(number)
+        return outcome is not None and outcome.kind != "promoted"
 
     def missing_env(self) -> MissingEnvironment:
         """Look up the alternatives to the last layer's environment. Failed reads do not raise."""

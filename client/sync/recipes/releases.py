@@ -185,11 +185,12 @@ class Releases(ReleaseCanaries):
         values = self._validated((self.get(previous)).values, is_new=False)
         records = [self._record(head, "resumed", each, author) for each in ended]
         # If the change was itself an undo, the canaries that it resumed must end again.
-        kept = [
-            canary
-            for canary in head.pointer.trials
-            if (self._rollout(canary.release)).revision != head.revision
-        ]
+        kept = []
+        for canary in head.pointer.trials:
+            rollout = self._rollout(canary.release)
+            resumption = rollout.last("resumed") if rollout.revision == head.revision else None
+            if not (resumption and resumption.previous == previous and canary.release < number):
+                kept.append(canary)
 
         def move(pointer: Pointer, new: int) -> Pointer:
             return replace(pointer.publish(new), trials=tuple(kept)).resume(ended)
@@ -203,11 +204,17 @@ class Releases(ReleaseCanaries):
         refusal = f"cannot undo release {number} of {self._layer}"
         rollout = self._rollout(number)
         stored = self._kv.get(self._layer.release(number))
+        release = Release.from_json(number, stored.value, any_depth=True) if stored else None
+        # Keys that were copied from another cluster share a revision, so contents must match too.
+        is_active = head.pointer.release == number
+        is_newest = (
+            stored and stored.mod_revision == head.revision and head.pointer.latest == number
+        )
+        promotion = rollout.last("promoted") if rollout.revision == head.revision else None
         previous: int | None
-        if (promotion := rollout.last("promoted")) and rollout.revision == head.revision:
+        if is_active and promotion:
             previous, ended = promotion.previous, (*promotion.ended_trials, promotion.canary)
-        elif stored and stored.mod_revision == head.revision and head.pointer.release == number:
-            release = Release.from_json(number, stored.value, any_depth=True)
+        elif is_active and is_newest and release and not release.canary:
             previous, ended = release.previous, release.ended_trials
         else:
             raise SettingsConflict(

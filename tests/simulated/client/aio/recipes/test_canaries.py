@@ -13,6 +13,7 @@ from etcd_pinwheel import (
     Reach,
     SettingsConflict,
     SettingsError,
+    put,
 )
 from etcd_pinwheel.client.aio.recipes import release_reports
 from etcd_pinwheel.client.recipes.configuration.canary_history import MAX_EVENTS, outcomes
@@ -80,12 +81,13 @@ async def test_an_ended_canary_is_neither_widened_nor_promoted(etcd, is_aborted)
     assert await releases.state() == before
 
 
-async def test_repeating_a_promotion_or_an_abort_changes_nothing(etcd, logged):
+async def test_a_promotion_can_be_repeated_but_not_aborted(etcd):
     releases = await with_canary(etcd)
     token = (await releases.promote(2)).token
-    for change in (await releases.promote(2), await releases.end_trial(2)):
+    with pytest.raises(CanaryEnded, match="use rollback with release 1"):
+        await releases.end_trial(2)
+    for change in (await releases.promote(2), await releases.end_trial(1)):
         assert (change.canary, change.token) == (None, token)
-    assert "release 2 is active, not a canary" in logged[-1]["reason"]
 
 
 async def test_a_resumed_canary_gets_its_limits_and_its_priority_back(etcd):
@@ -106,7 +108,7 @@ async def test_a_canary_is_not_resumed_on_top_of_a_later_change(etcd, method):
     await releases.end_trial(2)
     token = (await getattr(releases, method)({"fix": True})).token
     for based_on in (None, token):
-        with pytest.raises(SettingsConflict, match="changed since it was aborted"):
+        with pytest.raises(SettingsConflict, match="changed since it last ran"):
             await releases.resume_trial(2, based_on=based_on)
 
 
@@ -114,7 +116,7 @@ async def test_a_canary_that_a_hotfix_ended_is_named_and_not_resumed(etcd, logge
     releases = await with_canary(etcd)
     assert (await releases.publish({"fix": True})).ended_trials == (Canary(2, {}, 100),)
     assert (logged[-1]["event"], logged[-1]["canaries"]) == ("settings_canaries_ended", [2])
-    with pytest.raises(SettingsError, match="no abort is recorded"):
+    with pytest.raises(SettingsConflict, match=r"have changed .*release 3 is active"):
         await releases.resume_trial(2)
 
 
@@ -266,7 +268,7 @@ async def test_a_later_canary_takes_its_instances_from_an_earlier_one(etcd, logg
     releases = await with_canary(etcd)
     await releases.start_trial({}, labels=ZONE_A)
     assert (await releases.widen_trial(2, percent=100)).reach == Reach(0, 1, selects_none=True)
-    assert (logged[-1]["log_level"], logged[-1]["what"]) == ("warning", "canary 2 of shop/prod")
+    assert (logged[-2]["log_level"], logged[-2]["what"]) == ("warning", "canary 2 of shop/prod")
 
 
 @pytest.mark.parametrize(
@@ -275,10 +277,10 @@ async def test_a_later_canary_takes_its_instances_from_an_earlier_one(etcd, logg
         ("cart/prod", {"releases": {"shop/default": 1}, "labels": {}}, 2, "", True),
         ("cart/prod", {}, 1, "", True),
         ("cart/test", {"trouble": "down"}, 1, "", True),
-        ("cart/prod", {"trouble": "down"}, 1, "what they inherit", False),
+        ("cart/prod", {"trouble": "down"}, 1, "what they inherit", True),
         ("cart/prod", {"trouble": "down", "labels": {}}, 1, "what they inherit", True),
         ("shop/prod", {"labels": None}, 2, "their labels", False),
-        ("shop/prod", {"releases": 7}, 1, "cannot be read", False),
+        ("shop/prod", {"releases": 7}, 1, "cannot be read", True),
     ],
 )
 async def test_the_count_is_unknown_if_a_report_does_not_tell(
@@ -304,7 +306,15 @@ async def test_an_old_instance_may_inherit_a_layer_without_an_active_release(etc
     ("fields", "is_refused"),
     [
         ({"trouble": "bad", "rejected": {"shop/prod": 2}}, True),
-        ({"own": "cart/prod", "inherits": ["shop"], "rejected": {"shop/prod": 2}}, True),
+        (
+            {
+                "own": "cart/prod",
+                "inherits": ["shop"],
+                "trouble": "bad",
+                "rejected": {"shop/prod": 2},
+            },
+            True,
+        ),
         ({"trouble": "bad", "rejected": {"shop/prod": 2}, "labels": {}}, False),
         ({"trouble": "bad", "rejected": {"shop/prod": 1}}, False),
         ({"trouble": "a callback failed", "releases": {"shop/prod": 2}}, False),
@@ -319,7 +329,7 @@ async def test_promote_refuses_a_release_that_a_selected_instance_rejected(
     await report(etcd, "web", **fields)
     releases = await with_canary(etcd, labels=ZONE_A)
     if is_refused:
-        with pytest.raises(CanaryRejected, match=r"1 of 1 selected instances: web.*force=True"):
+        with pytest.raises(CanaryRejected, match=r"(?s)1 of 1 .*: web.* reports: bad;.*force=True"):
             await releases.promote(2)
     await releases.promote(2, force=is_refused)
     assert (await releases.current()).number == 2
@@ -348,7 +358,7 @@ async def test_a_publisher_with_few_permissions_acts_on_what_it_can_see(
     assert "unknown number of instances (1 of 1 known; no permission" in str(reach)
     with pytest.raises(CanaryRejected):
         await releases.promote(2)
-    await releases.promote(2, force=True)
+    assert (await releases.promote(2, force=True)).reach == reach
     await releases.undo(2)
 
 
@@ -363,3 +373,69 @@ async def test_counting_is_bounded_and_skips_the_releases(connect, direct, monke
     assert sum(costs.loaded) < 20
     monkeypatch.setattr(release_reports, "MAX_READS", 4)
     assert "(5 of 5 known; the search of 'settings/' stopped" in str(await releases.reach())
+
+
+BASE = {"db": {"pool": 10}, "old": 1}
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "lost"),
+    [
+        (BASE | {"db": {"pool": 50}}, BASE | {"flag": True}, "db.pool"),
+        (BASE | {"db": {"pool": 50}}, BASE | {"db": {"pool": 60}}, "db.pool"),
+        (BASE | {"db": {"pool": 50}}, BASE | {"db": None}, "db"),
+        (BASE | {"old": True}, BASE, "old"),
+        ({"db": BASE["db"]}, BASE, "old"),
+        (BASE | {"new": {"a": 1}}, BASE, "new"),
+        (BASE | {"new": {"a": 1}}, BASE | {"new": {"a": 1, "b": 2}}, ""),
+        (BASE | {"db": {"pool": 50}}, {"db": {"pool": 50, "tls": True}}, ""),
+        (BASE, {}, ""),
+    ],
+)
+async def test_a_promotion_does_not_discard_an_earlier_one(etcd, first, second, lost):
+    releases = etcd.releases("shop")
+    await releases.publish(BASE)
+    for values in (first, second):
+        await releases.start_trial(values)
+    await releases.promote(2)
+    if lost:
+        with pytest.raises(CanaryRejected, match=f"started: {lost}; start a new canary"):
+            await releases.promote(3)
+    await releases.promote(3, force=bool(lost))
+    assert (await releases.current()).values == second
+
+
+async def test_a_canary_without_a_recorded_base_is_promoted(etcd):
+    releases = await with_canary(etcd)
+    await releases.start_trial({"size": 3})
+    await etcd.put("settings/shop/prod/releases/0000000003", '{"values": {"size": 3}}')
+    await releases.promote(2)
+    await releases.promote(3)
+
+
+async def rewrite_keys(etcd):
+    """Give all keys one revision, as a mirror to another cluster does."""
+    found = await etcd.range("settings/", prefix=True)
+    await etcd.txn().then(*(put(kv.key, kv.value) for kv in found)).commit()
+
+
+async def test_copied_keys_keep_the_guards_of_resume_and_undo(etcd):
+    releases = await with_canary(etcd)
+    await releases.promote(2)
+    await releases.end_trial((await releases.start_trial({"size": 3})).number)
+    await releases.publish({"size": 4})
+    await releases.start_trial({"size": 5})
+    await rewrite_keys(etcd)
+    for change, number in ((releases.resume_trial, 3), (releases.undo, 2), (releases.undo, 4)):
+        with pytest.raises(SettingsConflict):
+            await change(number)
+
+
+async def test_undo_of_copied_keys_keeps_a_later_canary(etcd):
+    releases = await with_canary(etcd)
+    await releases.end_trial((await releases.start_trial({"size": 3})).number)
+    await releases.resume_trial(3)
+    await releases.promote(2)
+    await rewrite_keys(etcd)
+    await releases.undo(2)
+    assert [each.release for each in await releases.trials()] == [2, 3]

@@ -58,6 +58,8 @@ async def play_without_records(etcd, verb, value):
     pointer, txn = Pointer.from_json(stored.value if stored else None), Txn()
     if verb == "end_trial":
         moved = pointer.end_trial(int(value))
+    elif verb == "promote":
+        moved = pointer.publish(int(value))
     else:
         number = pointer.latest + 1
         canary = Canary(number, {"zone": "a"}, 100)
@@ -140,6 +142,7 @@ async def test_deleted_releases_and_canaries_are_skipped(etcd, steps, is_compact
         "old-publish 9, old-canary 10, promote 2, old-publish 2O",
         "old-publish 10, old-canary 11, old-publish 2O",
         "old-publish 9, old-publish 10, old-publish 2O",
+        "publish 9, canary-a 10, end_trial 2, old-promote 2, publish 2O",
     ],
 )
 async def test_an_instance_never_starts_on_an_aborted_canary(etcd, steps, is_compacted):
@@ -275,3 +278,36 @@ async def test_the_cost_does_not_grow_with_the_history(connect, direct, is_compa
 async def test_the_option_must_be_a_boolean(etcd):
     with pytest.raises(InvalidArgument, match="start_on_last_valid"):
         settings(etcd, start_on_last_valid="no")
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+@pytest.mark.parametrize(
+    ("steps", "is_usable"),
+    [
+        ("publish 2O", False),
+        ("old-publish 2O", False),
+        ("old-end_trial 2, publish 2O", False),
+        ("end_trial 2, publish 2O, delete 2", False),
+        ("promote 2, undo 2, end_trial 2, publish 2O", False),
+        ("canary-a 2O", True),
+        ("promote 2, old-publish 2O", True),
+        ("old-promote 2, publish 2O", True),
+        ("end_trial 2, old-promote 2, publish 2O", True),
+    ],
+)
+async def test_a_cached_canary_must_be_running_or_promoted(
+    etcd, tmp_path, steps, is_usable, is_compacted
+):
+    options = {"cache_file": tmp_path / "cache.json", "start_on_last_valid": False}
+    await play(etcd, "publish 10, canary-a 11")
+    async with settings(etcd, **options):
+        pass
+    await play(etcd, steps)
+    if is_compacted:
+        await compact(etcd)
+    if is_usable:
+        async with settings(etcd, **options) as new:
+            assert (new.current.size, new.source) == (11, "copy")
+    else:
+        with pytest.raises(SettingsError, match="2 of shop/prod is a canary that has ended"):
+            await settings(etcd, **options).open()

@@ -100,7 +100,7 @@ async def test_a_cache_file_does_not_bring_back_an_aborted_canary(etcd, tmp_path
     async with etcd.settings("shop", Settings, **options):
         pass
     await releases.end_trial(canary.number)
-    with pytest.raises(SettingsError, match="release 2 of shop/default is an aborted canary"):
+    with pytest.raises(SettingsError, match="release 2 of shop/default is a canary that has ended"):
         await etcd.settings("shop", Settings, **options).open()
 
 
