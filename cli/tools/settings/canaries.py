@@ -1,19 +1,20 @@
 """The ``settings`` commands for canary releases, which the command names call trials."""
 
 from collections.abc import Mapping, Sequence
-from textwrap import shorten
 from typing import Final
 
 import click
 
-from ....base.text.escaping import escape_line
 from ....client.errors import CanaryRejected
 from ....client.recipes.configuration.file_options import FileOptions
+from ....client.recipes.configuration.reach import Reach
 from ....client.recipes.configuration.release import Release
-from ....client.recipes.configuration.release_state import BasedOn, CanaryChange
+from ....client.recipes.configuration.release_state import BasedOn, CanaryChange, Head
+from ....client.recipes.configuration.reports import Audience, Report
 from ...exits import BadArguments, Failure
 from ...flags import Verb
 from ...session import Session, with_session
+from ..screen import wants_json
 from .arguments import (
     active_values,
     app_argument,
@@ -27,7 +28,28 @@ from .arguments import (
 )
 from .checks import CheckedReleases, Checks, with_checks
 from .files import read_for_publishing, with_file_options
-from .reports import ACTIVE_STATE, canary_scope, report_change, report_dry_run
+from .inspection import quotable_values
+from .reports import ACTIVE_STATE, canary_scope, report_change, report_differences, report_dry_run
+
+
+class _Canaries(CheckedReleases):
+    """Releases whose canaries must select one of the running instances, unless forced."""
+
+    def __init__(self, session: Session, app: str, env: str, checks: Checks, force: bool) -> None:
+        super().__init__(session, app, env, checks)
+        self._force = force
+        self.reports: Sequence[Report] = ()
+        """The reports that the last call counted."""
+
+    def _audience(self, head: Head) -> Audience:
+        audience = super()._audience(head)
+        self.reports = audience.readers
+        return audience
+
+    def _check_reach(self, reach: Reach, number: int) -> None:
+        if reach.selects_none and not self._force:
+            hint = "check its labels and percentage, or pass --force"
+            raise Failure(f"nothing was changed: the canary {reach}; {hint}")
 
 
 def _parse_labels(_: click.Context, __: click.Parameter, words: Sequence[str]) -> dict[str, str]:
@@ -88,23 +110,17 @@ def trial(
     checks: Checks,
 ) -> None:
     """Publish the settings in FILE to a fixed subset of the instances of APP."""
-    releases = CheckedReleases(session, app, env, checks)
+    releases = _Canaries(session, app, env, checks, force)
     values = read_for_publishing(file, options, checks.masking.model)
     check_env(session, app, env, required=require_env)
-
-    def start(token: str) -> Release:
-        if not force:
-            _check_reach(releases, None, labels, percent)
-        return releases.start_trial(
-            values,
-            labels=labels,
-            percent=percent,
-            author=author,
-            comment=comment or "",
-            based_on=token,
-        )
-
-    release = releases.on_one_state(based_on, start)
+    release = releases.start_trial(
+        values,
+        labels=labels,
+        percent=percent,
+        author=author,
+        comment=comment or "",
+        based_on=based_on,
+    )
     change = CanaryChange(release.canary, release.token, release.reach)
     _report_canary(session, releases, checks, change, release)
 
@@ -143,22 +159,17 @@ def widen(
         hint = "to select all instances, pass --no-labels --percent 100"
         raise BadArguments(f"--label, --no-labels or --percent is required; {hint}")
     new_labels = labels if labels or no_labels else None
-    releases = CheckedReleases(session, app, env, checks)
+    releases = _Canaries(session, app, env, checks, force)
     release = releases.get_valid(number)
-
-    def change(token: str) -> CanaryChange:
-        if not force:
-            _check_reach(releases, number, new_labels, percent)
-        return releases.widen_trial(number, labels=new_labels, percent=percent, based_on=token)
-
-    _report_canary(session, releases, checks, releases.on_one_state(based_on, change), release)
+    change = releases.widen_trial(number, labels=new_labels, percent=percent, based_on=based_on)
+    _report_canary(session, releases, checks, change, release)
 
 
 @click.command(cls=Verb, short_help="Activate a canary release for all instances.")
 @app_argument
 @number_argument
 @env_option
-@click.option("--force", is_flag=True, help="Continue even if instances have rejected the release.")
+@click.option("--force", is_flag=True, help="Continue in spite of the checks above.")
 @author_option
 @based_on_option
 @with_checks
@@ -173,24 +184,26 @@ def promote(
     based_on: BasedOn,
     checks: Checks,
 ) -> None:
-    """Activate the canary release NUMBER for all instances, and end earlier canaries."""
-    releases = CheckedReleases(session, app, env, checks)
+    """Activate the canary release NUMBER for all instances, and end earlier canaries.
+
+    It fails if a selected instance has rejected the release, if none of the running instances is
+    selected, or if the release lacks a change that became active after its canary started.
+    """
+    releases = _Canaries(session, app, env, checks, force)
     release = releases.get_valid(number)
+    before = active_values(releases)
     try:
         change = releases.promote(number, force=force, author=author, based_on=based_on)
-    except CanaryRejected:
-        reach = releases.reach(number)
-        names = escape_line(shorten(", ".join(dict.fromkeys(reach.rejected_by)), 120))
-        raise Failure(
-            f"nothing was changed: {len(reach.rejected_by)} of {reach.selected} selected instances"
-            f" rejected release {number}: {names}; see 'pinwheel settings users' for their errors,"
-            " and run end-trial or pass --force"
-        ) from None
+    except CanaryRejected as error:
+        masked = checks.masking.messages(quotable_values(session.etcd, app, env, releases.reports))
+        raise Failure(f"nothing was changed: {masked(str(error))} (--force)") from None
+    out, masking = session.out, checks.masking
     if checks.dry_run:
-        before = active_values(releases)
-        report_dry_run(session.out, checks.masking, before, release, "active", change.ended_trials)
-    else:
-        report_change(session.out, number, ACTIVE_STATE, f"Release {number} is active.", change)
+        report_dry_run(out, masking, before, release, "active", change.ended_trials, change.reach)
+        return
+    report_change(out, number, ACTIVE_STATE, f"Release {number} is active.", change)
+    if not wants_json(out):
+        report_differences(out, masking, before, release.values)
 
 
 @click.command("end-trial", cls=Verb, short_help="Abort a canary release.")
@@ -235,23 +248,10 @@ def resume_trial(
 
     The canary gets back the labels and the percentage that it had.
     """
-    releases = CheckedReleases(session, app, env, checks)
+    releases = _Canaries(session, app, env, checks, force=True)  # Its limits were accepted before.
     release = releases.get_valid(number)
     change = releases.resume_trial(number, author=author, based_on=based_on)
     _report_canary(session, releases, checks, change, release)
-
-
-def _check_reach(
-    releases: CheckedReleases,
-    number: int | None,
-    labels: Mapping[str, str] | None,
-    percent: float | None,
-) -> None:
-    """Fail if a canary with these limits would miss all running instances."""
-    reach = releases.reach(number, labels=labels, percent=percent)
-    if reach.selects_none:
-        hint = "check --label, raise --percent, or pass --force"
-        raise Failure(f"nothing was changed: the canary {reach}; {hint}")
 
 
 def _report_canary(

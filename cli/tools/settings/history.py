@@ -1,6 +1,6 @@
 """``pinwheel settings history``: the releases, and what became of each canary."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
 
@@ -19,6 +19,7 @@ from ....client.sync.recipes.release_reader import newest_releases, read_events
 from ...exits import BadArguments
 from ...flags import Verb
 from ...output import stderr
+from ...output.quoting import one_line
 from ...session import Session, with_session
 from ..screen import table, wants_json
 from .arguments import (
@@ -28,7 +29,7 @@ from .arguments import (
     require_env_option,
 )
 from .masking import Masking, with_masking
-from .reports import ACTIVE_STATE, release_json
+from .reports import ACTIVE_STATE, canary_scope, release_json
 
 
 @click.command(cls=Verb, short_help="List the releases, newest first.")
@@ -50,7 +51,7 @@ def history(
     found, unreadable = _read_history(session.etcd, layer, limit)
     stored = session.etcd.get(layer.pointer)
     pointer = Pointer.from_json(stored.value if stored else None)
-    states = _canary_states(found, pointer, "trial" if is_json else "canary")
+    states = _canary_states(found, pointer, is_json)
     states[pointer.release] = ACTIVE_STATE if is_json else "active"
     if is_json:
         objects = [
@@ -64,16 +65,24 @@ def history(
         return
 
     masked = masking.messages(each.values for each in found)
-    rows: list[tuple[object, ...]] = []
-    for each in found:
-        rows += [
-            (each.number, event.action, _minute(event.time), event.author, "")
-            for event in reversed(each.events)
-        ]
-        state = states.get(each.number, "")
-        rows.append((each.number, state, _minute(each.time), each.author, masked(each.comment)))
+    rows = [
+        (it.number, states.get(it.number, ""), _minute(it.time), it.author, masked(it.comment))
+        for it in found
+    ]
     header = ("release", "state", "time (UTC)", "author", "comment")
     table(session.out, header, rows, empty=f"{app!r} has no releases in {env!r}.")
+    for line in _canary_lines(found, pointer):
+        session.out.line(one_line(line))
+
+
+def _canary_lines(releases: Sequence[Release], pointer: Pointer) -> Iterator[str]:
+    """Yield the limits and events of the canaries, newest first. They do not fit the table."""
+    for release in releases:
+        if canary := pointer.canary(release.number):
+            yield f"Canary {release.number} runs on {canary_scope(canary)}."
+        for event in reversed(release.events):
+            when = _minute(event.time)
+            yield f"Canary {release.number} was {event.action} by {event.author} on {when}."
 
 
 def _minute(time: str) -> str:
@@ -104,13 +113,15 @@ def _read_history(etcd: Client, layer: Layer, limit: int) -> tuple[list[Release]
     return found, unreadable
 
 
-def _canary_states(releases: Sequence[Release], pointer: Pointer, noun: str) -> dict[int, str]:
-    """Describe each running or ended canary, by its release number."""
+def _canary_states(releases: Sequence[Release], pointer: Pointer, is_json: bool) -> dict[int, str]:
+    """Describe each running or ended canary, by its release number. The table has less room."""
+    prefix = "trial, " if is_json else ""
     states = {
-        number: f"{noun}, {outcome.kind}" + (f" by {outcome.by}" if outcome.by else "")
+        number: prefix + outcome.kind + (f" by {outcome.by}" if outcome.by else "")
         for number, outcome in outcomes(releases, pointer).items()
     }
     for canary in pointer.trials:
         labels = (f"{name}={value}" for name, value in canary.labels.items())
-        states[canary.release] = " ".join([noun, *labels, f"{canary.percent:g}%"])
+        in_full = " ".join(["trial", *labels, f"{canary.percent:g}%"])
+        states[canary.release] = in_full if is_json else "canary"
     return states

@@ -191,7 +191,7 @@ def users(session: Session, app: str, env: str, require_env: bool, masking: Mask
     if wants_json(session.out):
         session.out.json([asdict(each) for each in found])
         return
-    masked = masking.messages(_quotable_values(session.etcd, app, env, found))
+    masked = masking.messages(quotable_values(session.etcd, app, env, found))
     rows = [
         (
             each.instance,
@@ -205,7 +205,7 @@ def users(session: Session, app: str, env: str, require_env: bool, masking: Mask
     table(session.out, ("instance", "releases", "source", "error"), rows, empty=empty)
 
 
-def _quotable_values(
+def quotable_values(
     etcd: Client, app: str, env: str, found: Sequence[SettingsUser]
 ) -> Iterator[Mapping[str, Any]]:
     """Yield the settings that instances' errors may quote: active, canary, in use and rejected."""

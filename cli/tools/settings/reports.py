@@ -44,7 +44,7 @@ def report_dry_run(
     reach: Reach | None = None,
 ) -> None:
     """Print what a command would change. JSON output has only the differences, as for ``diff``."""
-    details = [*_reach_lines(reach), *_ended_lines(ended, "Would end")]
+    details = [*_reach_lines(reach, state == "active"), *_ended_lines(ended, "Would end")]
     if wants_json(out):
         for line in details:
             stderr.notice(line)
@@ -60,7 +60,8 @@ def report_change(
     if wants_json(out):
         out.json({"number": number, "state": state, **asdict(change)})
     else:
-        _print(out, sentence, *_reach_lines(change.reach), *_ended_lines(change.ended_trials))
+        reach = _reach_lines(change.reach, state == ACTIVE_STATE)
+        _print(out, sentence, *reach, *_ended_lines(change.ended_trials))
 
 
 def report_differences(
@@ -91,8 +92,18 @@ def release_json(release: Release) -> dict[str, Any]:
     return fields
 
 
-def _reach_lines(reach: Reach | None) -> list[str]:
-    return [f"It {reach}."] if reach else []
+def _reach_lines(reach: Reach | None, is_promoted: bool) -> list[str]:
+    if reach is None:
+        return []
+    if not is_promoted:
+        return [f"It {reach}."]
+    if reach.unknown:
+        return [
+            f"Its canary selected an unknown number of instances ({reach.selected} of"
+            f" {reach.total} known).",
+            f"Others may have rejected it: {reach.unknown}.",
+        ]
+    return [f"Its canary selected {reach.selected} of {reach.total} instances."]
 
 
 def _ended_lines(canaries: Iterable[Canary], verb: str = "Ended") -> list[str]:

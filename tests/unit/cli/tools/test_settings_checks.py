@@ -29,7 +29,7 @@ COMMANDS = {
     "trial shop {name}.json --env prod --percent 10": "would be a canary on 10% of all instances.",
     "copy shop --from {name} --to prod": "Would end the canary of release 2",
     "rollback shop {number} --env prod": "Would end the canary of release 3",
-    "promote shop {number} --env prod": "Release 3 would be active.\nWould end the canary of",
+    "promote shop {number} --env prod": "0 of 0 instances.\nWould end the canary of",
     "widen shop {number} --env prod --percent 100": "3 would be a canary on all instances.",
 }
 
