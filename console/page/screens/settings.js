@@ -7,7 +7,7 @@ import { href } from '../route.js';
 import { names, t } from '../text/text.js';
 import { Applications } from './settings/applications.js';
 import { ReleaseBar } from './settings/bar.js';
-import { Canary } from './settings/canary.js';
+import { Canaries } from './settings/canary.js';
 import { changesOf } from './settings/draft.js';
 import { Instances } from './settings/instances.js';
 import { NewApplication, Tools } from './settings/management.js';
@@ -50,10 +50,7 @@ function UnknownEnvironment({ view: { thing, apps, release, present, trials, tro
 const Rollout = ({ view, canWrite, showInstances }) => html`
   <${UnknownEnvironment} view=${view} />
   <${ReleaseBar} groups=${view.groups} select=${showInstances} />
-  ${view.trials.map(
-    (each, i) =>
-      html`<${Canary} key=${each.release} canary=${each} view=${view} canWrite=${canWrite} isFirst=${i === 0} />`,
-  )}
+  <${Canaries} key=${`${view.thing} ${canWrite}`} view=${view} canWrite=${canWrite} />
   ${view.troubles.map((each) => html`<${Problem} key=${each[0] + each[3]} problem=${each} masked=${view.masked} />`)}
   ${
     view.trouble &&

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
 from ....client.errors import SettingsError
+from ....client.recipes.configuration.promotion import overwritten
 from ....client.recipes.configuration.reach import Reach
 from ....client.recipes.configuration.release import Canary, Layer, Pointer
 from ....client.recipes.configuration.release_state import Head
@@ -58,6 +59,8 @@ class CanarySummary:
     """The number of instances in the canary."""
     rejected: int
     """The number of those that have rejected its release."""
+    overwrites: Sequence[str]
+    """The first few settings whose later changes a promotion would discard."""
     sizes: Sequence[int] | None
     """The numbers of instances that it can have, or None for any number."""
     changes: Sequence[Change]
@@ -80,6 +83,7 @@ async def view(context: ViewContext, thing: str) -> View:
     releases = await context.use(Releases, layer)
     history = _history(releases, context.revision)
     values = await _deployed_values(releases, pointer)
+    lost = {it.release: await _overwritten(releases, it, pointer, values) for it in pointer.trials}
     instance_problems = problems(instances)
     listing = instance_list(instances, layer, pointer, context.options)
     messages = [
@@ -104,7 +108,7 @@ async def view(context: ViewContext, thing: str) -> View:
         "groups": groups(instances, layer, pointer),
         "instances": listing,
         "trials": [
-            _summary(canary, reach, instances, pointer, values, description)
+            _summary(canary, reach, lost[canary.release], instances, pointer, values, description)
             for canary, reach in zip(pointer.trials, reaches, strict=True)
         ][::-1],
         "canary_sizes": possible_sizes(pointer.latest + 1, instances),
@@ -181,6 +185,21 @@ async def _deployed_values(releases: Releases, pointer: Pointer) -> ValuesByRele
     return found
 
 
+async def _overwritten(
+    releases: Releases, canary: Canary, pointer: Pointer, values: ValuesByRelease
+) -> Sequence[str]:
+    """Return the settings for which the library would refuse to promote a canary."""
+    if canary.release not in values:
+        return ()
+    release = await releases.get(canary.release)
+    if release.previous is None or release.previous == pointer.release:
+        return ()
+    base: Mapping[str, Any] = {}
+    with suppress(SettingsError):
+        base = (await releases.get(release.previous)).values
+    return overwritten(base, values.get(pointer.release, {}), release.values)
+
+
 def _reaches(keys: SettingsKeys, layer: Layer, pointer: Pointer, may_read_all: bool) -> list[Reach]:
     """Count the instances of each running canary, oldest first."""
     if not pointer.trials:
@@ -194,6 +213,7 @@ def _reaches(keys: SettingsKeys, layer: Layer, pointer: Pointer, may_read_all: b
 def _summary(
     canary: Canary,
     reach: Reach,
+    lost: Sequence[str],
     instances: Reports,
     pointer: Pointer,
     values: ValuesByRelease,
@@ -208,6 +228,7 @@ def _summary(
         canary.percent,
         count=reach.selected,
         rejected=len(reach.rejected_by),
+        overwrites=lost[:MAX_CANARY_CHANGES],
         sizes=possible_sizes(canary.release, instances),
         changes=listed,
         more=more,

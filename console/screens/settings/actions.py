@@ -26,7 +26,7 @@ from .described import description_of
 from .instances import inherits_of, percent_for
 from .merging import applications, effective_values, parse_layer
 from .preview import read_changes
-from .redaction import redact
+from .redaction import masked_messages, redact
 from .typed import apply_changes
 
 
@@ -77,12 +77,14 @@ class Target:
             yield
         except SettingsConflict:
             raise ActionRejected(await self._describe_conflict()) from None
-        except CanaryRejected:
-            raise ActionRejected(say("settings.not-promoted", number)) from None
         except SettingsError as error:
             values = await self.values_of(number) if values is None else values
             validated = await effective_values(self.writer.context, self._keys, self.layer, values)
             description = description_of(self.writer.models.get(self.layer.app))
+            if isinstance(error, CanaryRejected):  # It quotes the error of an instance.
+                text = str(error)
+                reason = masked_messages([text], validated, description).get(text, text)
+                raise ActionRejected(say("settings.not-promoted", reason)) from None
             reason = redact(str(error), validated, description)
             raise ActionRejected(say("settings.refused", reason)) from None
 
@@ -235,7 +237,7 @@ async def resume_canary(writer: Writer, fields: Fields) -> ActionResult:
 
 
 async def promote(writer: Writer, fields: Fields) -> ActionResult:
-    """Activate a canary ``release`` for all instances. ``force`` overrides their rejections."""
+    """Activate a canary ``release`` for all instances. ``force`` skips the library's checks."""
     number, force = fields.number("release"), bool(fields.number("force", 0))
     target = await Target.of(writer, fields)
     target.canary(number)
@@ -243,5 +245,8 @@ async def promote(writer: Writer, fields: Fields) -> ActionResult:
         change = await target.releases.promote(
             number, force=force, author=writer.author, based_on=target.token
         )
-    message = say("settings.did-promote", number, len(target.instances))
+    ended = [each.release for each in change.ended_trials]
+    message = say(
+        "settings.did-promote", number, ended, bool(change.reach and change.reach.unknown)
+    )
     return await target.activated(message, number, change.token)

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from etcd_pinwheel.client.recipes.configuration.masking import DOTS
 from tests.support.console.served_console import ServedConsole
 from tests.support.waiting import eventually
 
@@ -88,8 +89,18 @@ def test_a_canary_has_the_requested_size_or_does_not_start(operator):
 
 
 def test_promoting_a_rejected_canary_must_be_forced(operator):
-    operator.colleague.start_trial({"size": "2O"})
-    operator.report(1, "web", trouble="size: not an integer")
+    operator.colleague.start_trial({"password": "s3cr3t-word"})
+    operator.report(1, "web", trouble="'s3cr3t-word' is too short")
     assert operator.view()["title"][1] == ["settings.rejected", 2, 1, 1]
-    assert operator.act("promote", release=2) == {"cannot": ["settings.not-promoted", 2]}
+    key, reason = operator.act("promote", release=2)["cannot"]
+    assert key == "settings.not-promoted"
+    assert f"web reports: '{DOTS}' is too short" in reason
     assert operator.act("promote", release=2, force=1)["said"][0] == "settings.did-promote"
+
+
+def test_a_promotion_names_the_canaries_that_it_ends_and_outdates(operator):
+    for size in (2, 3, 4):
+        operator.colleague.start_trial({"size": size})
+    assert operator.act("promote", release=3)["said"][:3] == ["settings.did-promote", 3, [2]]
+    assert operator.view()["trials"][0]["overwrites"] == ["size"]
+    assert operator.act("promote", release=4)["cannot"][0] == "settings.not-promoted"

@@ -9,16 +9,16 @@ pytestmark = pytest.mark.process
 
 def test_the_model_decides_what_off_means(console_cluster, etcd):
     models = {"switches": dict[str, bool]}
+    releases = etcd.releases("switches")
     with ServedConsole(console_cluster.endpoints, write=True, models=models) as served:
-        served.ask(
-            "api/settings/create",
-            {"format": "yaml", "app": "switches", "env": "default", "text": "a: off"},
-        )
-        served.ask(
-            "api/settings/import",
-            {"format": "yaml", "thing": "switches/default", "base": 1, "text": "a: on"},
-        )
-    assert [each.values for each in etcd.releases("switches").history()] == [
+        for action, fields in {
+            "create": {"app": "switches", "env": "default", "text": "a: off"},
+            "import": {"thing": "switches/default", "base": 1, "text": "a: on"},
+        }.items():
+            body = fields | {"format": "yaml", "based_on": releases.state().token}
+            status, response = served.ask(f"api/settings/{action}", body)
+            assert status == 200, response
+    assert [each.values for each in releases.history()] == [
         {"a": True},
         {"a": False},
     ]

@@ -145,10 +145,25 @@ def test_rejected_and_aborted_canaries_are_shown_as_such(open_page, etcd):
     page = open_page("settings/rejected/prod")
     expect(page.get_by_role("heading", level=1)).to_contain_text("rejected by its only instance")
     expect(page.get_by_text("canary, rolled back by ann")).to_be_visible()
-    expect(button(page, "Promote")).to_be_disabled()
+    expect(button(page, "Promote canary 3")).to_be_disabled()
     page.get_by_label("Allow promoting release 3").check()
-    button(page, "Promote").click()
+    button(page, "Promote canary 3").click()
     expect(page.get_by_role("heading", level=1)).to_contain_text("uses release 3.")
+
+
+def test_a_canary_does_not_take_the_place_of_another_unseen(open_page, etcd):
+    releases = etcd.releases("moved", env="prod")
+    releases.publish({"size": 1})
+    releases.start_trial({"size": 2})
+    page = open_page("settings/moved/prod")
+    expect(button(page, "Promote canary 2")).to_be_visible()
+    releases.start_trial({"size": 1, "flag": True})
+    expect(page.get_by_text("The canaries have changed. Now running: 3, 2.")).to_be_visible()
+    expect(page.locator(".canary button")).to_have_count(0)
+    button(page, "Show controls").click()
+    button(page, "Promote canary 2").click()
+    expect(page.get_by_label("it overwrites later changes to size")).not_to_be_checked()
+    expect(button(page, "Promote canary 3")).to_be_disabled()
 
 
 def test_a_canary_is_widened_promoted_and_rolled_back(open_page, etcd):
@@ -171,7 +186,7 @@ def test_a_canary_is_widened_promoted_and_rolled_back(open_page, etcd):
     expect(page.get_by_role("heading", level=1)).to_contain_text(
         "Canary 2 is on 4 of 12 instances."
     )
-    page.get_by_role("button", name="Promote to all 12").click()
+    page.get_by_role("button", name="Promote canary 2").click()
     expect(page.get_by_role("heading", name="canary uses release 2.")).to_be_visible()
     assert releases.trials() == ()
     # The previous notice, with its own Undo, stays until the response arrives
@@ -180,7 +195,8 @@ def test_a_canary_is_widened_promoted_and_rolled_back(open_page, etcd):
     expect(page.get_by_role("heading", level=1)).to_have_text(
         "canary uses release 3. Canary 2 is on 4 of 12 instances."
     )
-    button(page, "Roll back canary").dblclick()  # a second request would fail with 409
+    expect(button(page, "Roll back to release 2")).to_have_count(0)
+    button(page, "Roll back canary 2").dblclick()  # a second request would fail with 409
     expect(page.get_by_text("Rolled back canary 2.")).to_be_visible()
     assert releases.trials() == ()
 

@@ -1,18 +1,44 @@
 // A canary's changes, and the controls that widen it, promote it or roll it back.
-import { html, useLayoutEffect, useState } from '../../ui.js';
+import { html, useEffect, useLayoutEffect, useState } from '../../ui.js';
 import { Plain, perform } from '../../parts.js';
 import { t } from '../../text/text.js';
 import { colorOf } from './bar.js';
 import { InlineChange } from './value.js';
 
 const PERCENT_STEPS = [10, 25, 50, 75, 100];
+const VACANCY_MS = 2000;
 
 /** The second click of a double click would repeat an action, or hit "Promote" where "Widen" just was. */
 const ignoreRepeat = (event) => event.detail > 1 && event.stopPropagation();
 
+/**
+ * A canary may take the place of another an instant before the click, and the request would have a valid token.
+ * So the controls are hidden until the user acknowledges the new order.
+ */
+export function Canaries({ view, canWrite }) {
+  const numbers = view.trials.map((each) => each.release);
+  const [seen, setSeen] = useState(numbers);
+  const hasMoved = canWrite && numbers.some((number, i) => i < seen.length && number !== seen[i]);
+  useEffect(() => {
+    if (hasMoved) return;
+    // The user may still aim at a place that has just become vacant
+    const timer = setTimeout(() => setSeen(numbers), numbers.length < seen.length ? VACANCY_MS : 0);
+    return () => clearTimeout(timer);
+  }, [numbers.join(), hasMoved]);
+  return html`${view.trials.map(
+    (each, i) =>
+      html`<${Canary} key=${each.release} canary=${each} view=${view} canWrite=${canWrite && !hasMoved} isFirst=${i === 0} />`,
+  )}
+  ${
+    hasMoved &&
+    html`<div class="stuck" role="status"><p><b>${t('settings.canaries-changed', numbers)}</b></p>
+      <button onClick=${() => setSeen(numbers)}>${t('settings.show-controls')}</button></div>`
+  }`;
+}
+
 /** The first canary starts the release bar, so the user can drag its edge across more instances. */
-export function Canary({ canary, view, isFirst, canWrite }) {
-  const { release, labels, percent, rejected, sizes } = canary;
+function Canary({ canary, view, isFirst, canWrite }) {
+  const { release, labels, percent, rejected, overwrites, sizes } = canary;
   const total = view.count;
   const [count, setCount] = useState(canary.count);
   useLayoutEffect(() => setCount(canary.count), [canary.count]);
@@ -21,7 +47,10 @@ export function Canary({ canary, view, isFirst, canWrite }) {
     .join(', ');
   const hasHandle = canWrite && isFirst && !selector && total > 1;
   const isWidening = hasHandle && count > canary.count;
-  const [isForced, setForced] = useState(false);
+  // The override applies only to the reasons that the user has read
+  const reasons = rejected || overwrites.length ? JSON.stringify([rejected > 0, overwrites]) : '';
+  const [accepted, setAccepted] = useState('');
+  const isForced = reasons !== '' && accepted === reasons;
   const run = (name, fields = {}) =>
     perform('settings', name, { thing: view.thing, based_on: view.token, release, ...fields });
   const promote = () => run('promote', { force: Number(isForced) });
@@ -44,18 +73,18 @@ export function Canary({ canary, view, isFirst, canWrite }) {
       }
       ${isWidening && html`<button onClick=${() => setCount(canary.count)}>${t('cancel')}</button>`}
       ${isWidening && count < total && html`<button class="main" onClick=${() => run('widen', { count })}>${t('settings.widen', count)}</button>`}
-      ${canWrite && !isWidening && html`<button onClick=${() => run('end')}>${t('settings.roll-back-canary')}</button>`}
+      ${canWrite && !isWidening && html`<button onClick=${() => run('end')}>${t('settings.roll-back-canary', release)}</button>`}
       ${
         canWrite &&
         (!isWidening || count === total) &&
-        html`<button class=${isWidening ? 'main' : ''} disabled=${rejected > 0 && !isForced} onClick=${promote}>${t('settings.promote', total)}</button>`
+        html`<button class=${isWidening ? 'main' : ''} disabled=${reasons !== '' && !isForced} onClick=${promote}>${t('settings.promote', release)}</button>`
       }
     </div>
     ${
       canWrite &&
-      rejected > 0 &&
-      html`<label class="force"><input type="checkbox" checked=${isForced} onChange=${() => setForced(!isForced)} />
-        ${t('settings.force', release, rejected)}</label>`
+      reasons !== '' &&
+      html`<label class="force"><input type="checkbox" checked=${isForced} onChange=${() => setAccepted(isForced ? '' : reasons)} />
+        <span><${Plain} text=${t('settings.force', release, rejected, overwrites)} /></span></label>`
     }</div>`;
 }
 

@@ -39,8 +39,9 @@ function Release({ release, view, isSelected, toggle, showInstances, republish }
   const masked = maskedForm(comment, view.masked);
   const title = masked ?? (comment || t(trouble ? 'settings.unreadable' : 'settings.no-comment'));
   const count = view.groups.find((group) => group.release === number)?.count ?? 0;
-  const wasOnlyCanary = ['aborted', 'ended'].includes(view.outcomes[number]?.[0]);
-  const canRollBack = republish && number < view.present && !trouble && !wasOnlyCanary;
+  const isRunning = view.trials.some((each) => each.release === number);
+  const isOnlyCanary = isRunning || ['aborted', 'ended'].includes(view.outcomes[number]?.[0]);
+  const canRollBack = republish && number < view.present && !trouble && !isOnlyCanary;
   return html`<li><button class="release" aria-pressed=${isSelected} onClick=${toggle}><${Tag} release=${number} />
       <span><b><${Plain} text=${title} /></b><small><${Plain} text=${[author, time, state].filter(Boolean).join(' · ')} /></small></span></button>
     <p class="release-actions">

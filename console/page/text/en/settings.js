@@ -201,9 +201,15 @@ export default {
   'settings.would-run': (n, total, release) => `${number(n)} of ${instances(total)} would run release ${release}.`,
   'settings.drag-hint': 'Drag the handle to widen the canary.',
   'settings.widen': (n) => `Widen to ${number(n)}`,
-  'settings.roll-back-canary': 'Roll back canary',
-  'settings.promote': (n) => (n > 1 ? `Promote to all ${number(n)}` : 'Promote'),
-  'settings.force': (n, count) => `Allow promoting release ${n} although ${instances(count)} rejected it`,
+  'settings.roll-back-canary': (n) => `Roll back canary ${n}`,
+  'settings.promote': (n) => `Promote canary ${n}`,
+  'settings.force': (n, count, paths) =>
+    `Allow promoting release ${n} although ` +
+    [count && `${instances(count)} rejected it`, paths.length && `it overwrites later changes to ${paths.join(', ')}`]
+      .filter(Boolean)
+      .join(', and '),
+  'settings.canaries-changed': (list) => `The canaries have changed. Now running: ${list.join(', ')}.`,
+  'settings.show-controls': 'Show controls',
 
   // Results of actions
   'settings.did-publish': (n, total) => `Published release ${n}${total ? ` to ${instances(total)}` : ''}.`,
@@ -212,12 +218,15 @@ export default {
   'settings.did-widen': (n, ...reach) => `Canary ${n} now selects ${share(...reach)}.`,
   'settings.did-end': (n) => `Rolled back canary ${n}.`,
   'settings.did-again': (n, ...reach) => `Resumed canary ${n}. It selects ${share(...reach)}.`,
-  'settings.did-promote': (n) => `Promoted release ${n} to all instances.`,
+  'settings.did-promote': (n, ended, isUnknown) =>
+    `Promoted release ${n} to all instances.` +
+    (ended.length ? ` This ended canary ${ended.join(', ')}.` : '') +
+    (isUnknown ? ' Not all instances could be checked for rejections.' : ''),
   'settings.changed': (n, author, canaries) =>
     'Nothing was changed, because the releases have changed in the meantime.' +
     (n ? ` Release ${n}${author && ` by ${author}`} is active.` : '') +
     (canaries.length ? ` Canary ${canaries.join(', ')} is running.` : ''),
-  'settings.not-promoted': (n) => `Release ${n} was not promoted, because instances in its canary rejected it.`,
+  'settings.not-promoted': (reason) => `Nothing was promoted: ${reason}`,
   'settings.other-size': (wanted, count, total) =>
     `Nothing was changed: the canary would select ${share(count, total)}, not ${number(wanted)}.`,
   'settings.refused': (error) => `Nothing was published: ${error}`,

@@ -178,9 +178,15 @@ export default {
   'settings.would-run': (n, total, release) => `${total} 个实例中将有 ${n} 个使用版本 ${release}。`,
   'settings.drag-hint': '拖动手柄可扩大灰度范围。',
   'settings.widen': (n) => `扩大到 ${n} 个实例`,
-  'settings.roll-back-canary': '回滚灰度',
-  'settings.promote': (n) => (n > 1 ? `全量发布（${n} 个实例）` : '全量发布'),
-  'settings.force': (n, count) => `即使有 ${count} 个实例拒绝，也允许全量发布版本 ${n}`,
+  'settings.roll-back-canary': (n) => `回滚灰度 ${n}`,
+  'settings.promote': (n) => `全量发布版本 ${n}`,
+  'settings.force': (n, count, paths) =>
+    `允许全量发布版本 ${n}，即使` +
+    [count && `有 ${count} 个实例拒绝了它`, paths.length && `它会覆盖 ${paths.join('、')} 的后续修改`]
+      .filter(Boolean)
+      .join('，且'),
+  'settings.canaries-changed': (list) => `灰度已发生变化。当前灰度版本：${list.join('、')}。`,
+  'settings.show-controls': '显示操作',
 
   // Results of actions
   'settings.did-publish': (n, total) => `已发布版本 ${n}${total ? `，共 ${total} 个实例` : ''}。`,
@@ -189,12 +195,15 @@ export default {
   'settings.did-widen': (n, ...reach) => `版本 ${n} 的灰度范围已调整，覆盖${share(...reach)}。`,
   'settings.did-end': (n) => `已回滚版本 ${n} 的灰度。`,
   'settings.did-again': (n, ...reach) => `已恢复版本 ${n} 的灰度，覆盖${share(...reach)}。`,
-  'settings.did-promote': (n) => `版本 ${n} 已全量发布。`,
+  'settings.did-promote': (n, ended, isUnknown) =>
+    `版本 ${n} 已全量发布。` +
+    (ended.length ? `版本 ${ended.join('、')} 的灰度随之结束。` : '') +
+    (isUnknown ? '未能检查所有实例是否拒绝了该版本。' : ''),
   'settings.changed': (n, author, canaries) =>
     '未做任何更改：发布状态在此期间已发生变化。' +
     (n ? `当前生效版本 ${n}${author && `，由 ${author} 发布`}。` : '') +
     (canaries.length ? `版本 ${canaries.join('、')} 灰度中。` : ''),
-  'settings.not-promoted': (n) => `未全量发布：灰度实例拒绝了版本 ${n}。`,
+  'settings.not-promoted': (reason) => `未全量发布：${reason}`,
   'settings.other-size': (wanted, count, total) =>
     `未做任何更改：灰度将覆盖${share(count, total)}，而不是 ${wanted} 个。`,
   'settings.refused': (error) => `未发布：${error}`,
