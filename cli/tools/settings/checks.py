@@ -1,14 +1,13 @@
 """Validation and ``--dry-run``, for the ``settings`` commands that give instances new values."""
 
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import wraps
 from typing import Any, Final
 
 import click
 
-from ....client.errors import InvalidArgument, SettingsConflict, SettingsError
+from ....client.errors import InvalidArgument, SettingsError
 from ....client.operations.txn import Txn
 from ....client.recipes.configuration.files import read_defaults
 from ....client.recipes.configuration.model import StoredModel
@@ -76,16 +75,6 @@ class CheckedReleases(Releases):
         release = self.get(number)
         self._check_values(release.values, is_new=False)
         return release
-
-    def on_one_state[T](self, based_on: BasedOn, change: Callable[[str], T]) -> T:
-        """Call a function that checks and then writes, with a token for its ``based_on``.
-
-        It starts over after a concurrent change, which can make a canary select other instances.
-        """
-        while True:
-            token = self._head(based_on).token
-            with suppress(SettingsConflict):
-                return change(token)
 
     def _head(self, based_on: BasedOn = None) -> Head:
         try:

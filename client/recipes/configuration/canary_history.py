@@ -95,9 +95,10 @@ def outcomes(releases: Sequence[Release], pointer: Pointer) -> dict[int, Outcome
             found[release.number] = Outcome(last.action, last.author, last.time)
     # An older version promotes without a record, even after an abort. Later changes reveal that,
     # because they name the release that was active.
-    changes = (each for release in releases for each in (release, *release.events))
+    named = {each.previous for each in releases}
+    named |= {event.previous for each in releases for event in each.events}
     recorded = {each.number for each in releases if _was_promoted(each.events)}
-    were_active = ({each.previous for each in changes} - recorded) | {pointer.release}
+    were_active = (named - recorded) | {pointer.release}
     for number, outcome in found.items():
         if number in were_active and outcome.kind != "promoted":
             found[number] = Outcome("promoted")
