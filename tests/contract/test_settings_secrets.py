@@ -134,3 +134,13 @@ def test_a_failed_callback_cannot_log_a_secret(etcd, monkeypatch, secret, callba
     assert "subscription.function" in text  # the original traceback
     assert secret.strip("x-") not in text
     assert error.__context__ is None
+
+
+def test_a_generated_comment_and_another_applications_setting_are_accepted(etcd):
+    releases = etcd.releases("shop", env="prod-eu")
+    releases.publish({"token": "secret://a", "port": "secret://b"})
+    with etcd.settings("shop", env="prod-eu", resolve={"a": "prod-eu", "b": 5432}.get):
+        assert "prod-eu" in etcd.releases("shop", env="test").copy_from("prod-eu").comment
+        etcd.releases("other").publish({"port": 5432})
+        with pytest.raises(InvalidArgument, match="port holds a resolved secret"):
+            releases.publish({"port": 5432})

@@ -48,7 +48,9 @@ def history(
     check_env(session, app, env, required=require_env)
     is_json = wants_json(session.out)
     layer = layers(app, env, ())[-1]
-    found, unreadable = _read_history(session.etcd, layer, limit)
+    # The oldest comment may quote a secret of the release before it.
+    known, unreadable = _read_history(session.etcd, layer, limit and limit + 1)
+    found = known[: limit or None]
     stored = session.etcd.get(layer.pointer)
     pointer = Pointer.from_json(stored.value if stored else None)
     states = _canary_states(found, pointer, is_json)
@@ -64,7 +66,7 @@ def history(
         session.out.json(objects)
         return
 
-    masked = masking.messages(each.values for each in found)
+    masked = masking.messages(each.values for each in known)
     rows = [
         (it.number, states.get(it.number, ""), _minute(it.time), it.author, masked(it.comment))
         for it in found

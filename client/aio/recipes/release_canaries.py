@@ -25,7 +25,7 @@ from ...recipes.configuration.reports import Audience
 from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...runtime import events
 from .release_reports import AudienceSearch
-from .release_writer import AsyncReleaseWriter, author_name
+from .release_writer import AsyncReleaseWriter, author_name, comment_text
 
 
 class AsyncReleaseCanaries(AsyncReleaseWriter):
@@ -104,7 +104,7 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
             self._check_reach(audience.reach(moved, number), number)
             return moved
 
-        release, pointer = await self._add(stored, author, comment, based_on, move)
+        release, pointer = await self._add(stored, author, comment_text(comment), based_on, move)
         reach = audience.reach(pointer, release.number)
         self._log_reach(reach, release.number)
         return replace(release, reach=reach)

@@ -60,7 +60,7 @@ class AsyncReleaseWriter(AsyncReleaseHistory):
 
         ``values`` come from :meth:`_validated`. Returns the release and the new pointer.
         """
-        RESOLVED.check_arguments(author=author, comment=comment)
+        RESOLVED.check_arguments(author=author)
         last_stored = 0
         while True:
             head = await self._head(based_on)
@@ -119,8 +119,8 @@ class AsyncReleaseWriter(AsyncReleaseHistory):
             check_size(values)
         stored = stored_form(values)
         # A rollback or copy writes nothing that etcd does not hold already.
-        if is_new and RESOLVED.is_in(stored):
-            RESOLVED.check_absent(stored, published=(await self.state()).values)
+        if is_new and RESOLVED.is_in(stored, self._layer.app):
+            RESOLVED.check_absent(stored, self._layer.app, published=(await self.state()).values)
         if is_instance:
             await self._check_references_kept(values)
         await self._check_values(stored, is_new=is_new)
@@ -166,6 +166,12 @@ class AsyncReleaseWriter(AsyncReleaseHistory):
             envs.append(env)
             position = prefix_end(f"{start}{env}/")
         return [env for env in envs if env != DEFAULT_ENV]
+
+
+def comment_text(comment: str | None, generated: str = "") -> str:
+    """Return the comment to record. Only the caller's own can hold a resolved secret."""
+    RESOLVED.check_arguments(comment=comment)
+    return generated if comment is None else comment
 
 
 def author_name(author: str | None) -> str:

@@ -18,6 +18,7 @@ from ...recipes.configuration.release_state import BasedOn, Head
 from ...recipes.configuration.selection import Selection
 from ..recipe_core import AsyncRecipeCore
 from .release_canaries import AsyncReleaseCanaries
+from .release_writer import comment_text
 
 
 class AsyncReleases(AsyncReleaseCanaries):
@@ -68,7 +69,9 @@ class AsyncReleases(AsyncReleaseCanaries):
                 levels, holds a secret that ``resolve=`` returned, or is an instance that holds a
                 secret in plaintext.
         """
-        release, _ = await self._add(await self._validated(values), author, comment, based_on)
+        release, _ = await self._add(
+            await self._validated(values), author, comment_text(comment), based_on
+        )
         return release
 
     async def rollback(
@@ -96,7 +99,7 @@ class AsyncReleases(AsyncReleaseCanaries):
             SettingsError: The release does not exist, or its values fail validation.
         """
         earlier = await self.get(number)
-        why = f"back to release {number}" if comment is None else comment
+        why = comment_text(comment, f"back to release {number}")
         return await self._republish(earlier.values, author, why, based_on)
 
     async def copy_from(
@@ -146,7 +149,7 @@ class AsyncReleases(AsyncReleaseCanaries):
             raise InvalidArgument(f"the source and target environments must differ; got {env!r}")
         copied = await self._read(source, number)
         verb = "copied" if selection.is_everything else "copied selected settings"
-        why = f"{verb} from {env} release {copied.number}" if comment is None else comment
+        why = comment_text(comment, f"{verb} from {env} release {copied.number}")
         if not selection.is_everything:
             return await self._copy_part(copied, selection, author, why, based_on)
         return await self._republish(copied.values, author, why, based_on)
@@ -194,7 +197,7 @@ class AsyncReleases(AsyncReleaseCanaries):
         def move(pointer: Pointer, new: int) -> Pointer:
             return replace(pointer.publish(new), trials=tuple(kept)).resume(ended)
 
-        why = f"back to release {previous}" if comment is None else comment
+        why = comment_text(comment, f"back to release {previous}")
         release, _ = await self._add(values, author, why, head.token, move, records)
         return release
 

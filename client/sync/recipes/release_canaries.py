@@ -26,7 +26,7 @@ from ...recipes.configuration.reports import Audience
 from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...runtime import events
 from .release_reports import AudienceSearch
-from .release_writer import ReleaseWriter, author_name
+from .release_writer import ReleaseWriter, author_name, comment_text
 
 
 class ReleaseCanaries(ReleaseWriter):
@@ -105,7 +105,7 @@ class ReleaseCanaries(ReleaseWriter):
             self._check_reach(audience.reach(moved, number), number)
             return moved
 
-        release, pointer = self._add(stored, author, comment, based_on, move)
+        release, pointer = self._add(stored, author, comment_text(comment), based_on, move)
         reach = audience.reach(pointer, release.number)
         self._log_reach(reach, release.number)
         return replace(release, reach=reach)

@@ -61,7 +61,7 @@ class ReleaseWriter(ReleaseHistory):
 
         ``values`` come from :meth:`_validated`. Returns the release and the new pointer.
         """
-        RESOLVED.check_arguments(author=author, comment=comment)
+        RESOLVED.check_arguments(author=author)
         last_stored = 0
         while True:
             head = self._head(based_on)
@@ -120,8 +120,8 @@ class ReleaseWriter(ReleaseHistory):
             check_size(values)
         stored = stored_form(values)
         # A rollback or copy writes nothing that etcd does not hold already.
-        if is_new and RESOLVED.is_in(stored):
-            RESOLVED.check_absent(stored, published=(self.state()).values)
+        if is_new and RESOLVED.is_in(stored, self._layer.app):
+            RESOLVED.check_absent(stored, self._layer.app, published=(self.state()).values)
         if is_instance:
             self._check_references_kept(values)
         self._check_values(stored, is_new=is_new)
@@ -167,6 +167,12 @@ class ReleaseWriter(ReleaseHistory):
             envs.append(env)
             position = prefix_end(f"{start}{env}/")
         return [env for env in envs if env != DEFAULT_ENV]
+
+
+def comment_text(comment: str | None, generated: str = "") -> str:
+    """Return the comment to record. Only the caller's own can hold a resolved secret."""
+    RESOLVED.check_arguments(comment=comment)
+    return generated if comment is None else comment
 
 
 def author_name(author: str | None) -> str:

@@ -19,6 +19,7 @@ from ...recipes.configuration.release_state import BasedOn, Head
 from ...recipes.configuration.selection import Selection
 from ..recipe_core import RecipeCore
 from .release_canaries import ReleaseCanaries
+from .release_writer import comment_text
 
 
 class Releases(ReleaseCanaries):
@@ -69,7 +70,7 @@ class Releases(ReleaseCanaries):
                 levels, holds a secret that ``resolve=`` returned, or is an instance that holds a
                 secret in plaintext.
         """
-        release, _ = self._add(self._validated(values), author, comment, based_on)
+        release, _ = self._add(self._validated(values), author, comment_text(comment), based_on)
         return release
 
     def rollback(
@@ -97,7 +98,7 @@ class Releases(ReleaseCanaries):
             SettingsError: The release does not exist, or its values fail validation.
         """
         earlier = self.get(number)
-        why = f"back to release {number}" if comment is None else comment
+        why = comment_text(comment, f"back to release {number}")
         return self._republish(earlier.values, author, why, based_on)
 
     def copy_from(
@@ -147,7 +148,7 @@ class Releases(ReleaseCanaries):
             raise InvalidArgument(f"the source and target environments must differ; got {env!r}")
         copied = self._read(source, number)
         verb = "copied" if selection.is_everything else "copied selected settings"
-        why = f"{verb} from {env} release {copied.number}" if comment is None else comment
+        why = comment_text(comment, f"{verb} from {env} release {copied.number}")
         if not selection.is_everything:
             return self._copy_part(copied, selection, author, why, based_on)
         return self._republish(copied.values, author, why, based_on)
@@ -195,7 +196,7 @@ class Releases(ReleaseCanaries):
         def move(pointer: Pointer, new: int) -> Pointer:
             return replace(pointer.publish(new), trials=tuple(kept)).resume(ended)
 
-        why = f"back to release {previous}" if comment is None else comment
+        why = comment_text(comment, f"back to release {previous}")
         release, _ = self._add(values, author, why, head.token, move, records)
         return release
 

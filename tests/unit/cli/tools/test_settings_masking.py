@@ -106,3 +106,7 @@ def test_the_labels_of_a_service_are_masked(pinwheel, etcd_client):
     with etcd_client.register("web", "10.0.0.1:80", metadata={"token": "hunter2"}):
         assert f"token={DOTS}" in pinwheel("services", "web").out
         assert pinwheel("services", "web", "-w", "json").json[0]["labels"] == {"token": "hunter2"}
+
+
+def test_a_comment_cannot_quote_a_release_beyond_the_limit(pinwheel):
+    assert f"Replace {DOTS}" in pinwheel("settings", "history", "shop", "--limit=2", *MODEL).out
