@@ -55,21 +55,23 @@ def overwrite(path: Path, data: bytes) -> None:
     The file stays the same one, so it may be a link, a mount or a pipe, and keeps its mode and
     owner. It is left unchanged if the data does not fit. Standard output is never truncated.
     """
-    is_new = not os.path.lexists(path)
-    old_size = path.stat().st_size if path.is_file() else 0
+    if path.exists() and (_is_output(path) or not path.is_file()):
+        with path.open("ab") as stream:
+            stream.write(data)
+        return
+    old_size = path.stat().st_size if path.exists() else None
     try:
-        # Appending shows that there is room before the old contents are given up.
+        # Padding shows that there is room before the old contents are given up.
         with open(path, "ab", opener=create_private) as file:
-            file.write(data)
+            file.write(bytes(max(len(data) - (old_size or 0), 0)))
     except BaseException:
         with suppress(OSError):
-            if is_new:
-                path.unlink()
+            if old_size is None:
+                path.resolve().unlink()
             else:
                 os.truncate(path, old_size)
         raise
-    if old_size and not _is_output(path):
-        write_private(path, data)
+    write_private(path, data)
 
 
 def _is_output(path: Path) -> bool:
