@@ -110,6 +110,8 @@ def with_cause(value):
         (SECRET, with_cause, "RuntimeError"),
         (f"x-{SECRET}-x", lambda value: int(value[2:-2]), "ValueError"),
         (SECRET, lambda _: 1 / 0, None),
+        (f"postgres://app:{SECRET}@db/divisions", lambda _: 1 / 0, None),
+        ({"password": SECRET, "host": "db.division"}, lambda _: 1 / 0, None),
     ],
 )
 def test_a_failed_callback_cannot_log_a_secret(etcd, monkeypatch, secret, callback, kind):

@@ -171,7 +171,8 @@ def _members(container: Any, name: Name) -> Iterator[tuple[str | int, object, Na
 def _is_coincidence(message: str, start: int, end: int) -> bool:
     """Return whether part of a message is a short word or number that is not cited as a value."""
     text = message[start:end]
-    is_common = len(text) < MIN_DISTINCTIVE_LENGTH and (text.isalpha() or text.isdigit())
+    is_short_word = text.isalpha() and len(text) < MIN_DISTINCTIVE_LENGTH
+    is_common = is_short_word or (text.isdigit() and len(text) < 4)  # A PIN has four digits.
     return is_common and not message.endswith(("'", '"', "=", ": "), 0, start)
 
 

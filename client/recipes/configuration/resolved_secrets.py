@@ -32,11 +32,13 @@ lazy from .secret_names import name_of
 _WORD: Final = r"[A-Za-z][a-z]{0,11}"
 _WEAK: Final = re.compile(rf"(?s).{{,{HEAD_LENGTH - 1}}}|{_WORD}")
 """A very short text, or one word such as ``postgres``."""
+_PART: Final = rf"(?:{_WORD}|[a-z]{{0,2}}[0-9]{{1,2}})"
+_HOST: Final = rf"(?:{_WORD}|(?:[a-z0-9-]++\.)++(?:[a-z]{{2,12}}|[0-9]{{1,3}}))(?::[0-9]+)?"
 _ORDINARY: Final = re.compile(
-    rf"{_WEAK.pattern}|{_WORD}(?:[-_ ](?:{_WORD}|[0-9]{{1,2}}))+"
-    rf"|(?:[a-z]+://|[a-z.]+@)?(?:{_WORD}|[a-z0-9-]++(?:\.[a-z0-9-]++)+)(?::[0-9]+)?"
+    rf"{_WEAK.pattern}|{_WORD}(?:[-_ ]{_PART}){{1,2}}"
+    rf"|(?:[a-z.-]+@)?{_HOST}|[a-z]+://{_HOST}(?:/{_PART})*"
 )
-"""A weak text, words such as ``billing_app`` or ``eu-west-1``, or the address of a host."""
+"""A weak text, a few words such as ``billing_app`` or ``eu-west-1``, or a plain address."""
 _PASSWORD_IN_TEXT: Final = re.compile(
     r":([^\s:/@]+)@"
     r"|(?i:pass(?:word|wd|phrase)?|pwd|secret|token)[\"']? ?[=:] ?[\"']?([^\s\"',;&}]+)"
@@ -65,8 +67,8 @@ class _Resolved(NamedTuple):
         text, name = _text(self.value), "".join(_names(self.steps)[-1:])
         if name_of(name).hides(text):
             return True
-        if self.is_part:
-            return name.lower() == "key" or bool(secret_spans(text))
+        if self.is_part and name.lower() == "key":
+            return True
         return _ORDINARY.fullmatch(text) is None
 
 
@@ -132,14 +134,19 @@ class ResolvedSecrets:
     def may_be_quoted(self, message: str, settings: Iterable[Any]) -> bool:
         """Return whether a message has any resolved secret, or a part of one in these settings."""
         search = self._credentials.searcher()
-        leaves = [(steps, _text(value)) for each in settings for steps, value in _leaves(each)]
-        # A parser may quote only the part that it could not read.
-        parts = {
-            text[start : start + HEAD_LENGTH]
-            for steps, text in leaves
-            if search(text) or self._is_whole_value(None, _names(steps), text)
-            for start in range(max(len(text) - HEAD_LENGTH, 0) + 1)
-        }
+        parts: set[str] = set()
+        for steps, value in chain.from_iterable(map(_leaves, settings)):
+            text = _text(value)
+            if search(text) or text in self._credentials:
+                # A parser may quote only the part that it could not read.
+                secrets = [text[start:end] for start, end in secret_spans(text)] or [text]
+                parts.update(
+                    secret[start : start + HEAD_LENGTH]
+                    for secret in secrets
+                    for start in range(max(len(secret) - HEAD_LENGTH, 0) + 1)
+                )
+            elif len(text) > 2 and self._is_whole_value(None, _names(steps), text):
+                parts.add(text)  # A shorter one, such as a version, is in too many messages.
         return any(Quotes(parts).spans(message)) or self._is_in_text(message, search)
 
     def check_absent(

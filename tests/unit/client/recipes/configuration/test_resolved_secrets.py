@@ -204,3 +204,20 @@ def test_a_cycle_ends_the_search():
     values["self"] = values
     load(Db, {"password": REFERENCE}, "hunter2")
     RESOLVED.check_absent(values)
+
+
+@pytest.mark.parametrize(
+    "token", ["q8Zr2LmX0pT4vB7nK1sD9", "pk.a8f3k2j9d0s7.f4d3s2a1q1", "correct-horse-battery-staple"]
+)
+def test_a_token_under_a_neutral_name_is_found_anywhere(token):
+    load(Section, {"vendors": REFERENCE}, {"stripe": token})
+    assert rejection({"note": f"was {token}"}) == "note"
+
+
+@pytest.mark.parametrize(
+    "text", ["https://api.example.com/v1", "redis://cache:6379/0", "acme-s3-logs"]
+)
+def test_a_plain_address_or_name_may_occur_elsewhere(text):
+    load(Section, {"target": REFERENCE}, text)
+    assert not RESOLVED.is_in({"note": f"see {text}"})
+    assert RESOLVED.is_in({"target": text})
