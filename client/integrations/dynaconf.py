@@ -43,7 +43,7 @@ from .dynaconf_literals import (
     source_metadata,
 )
 from .dynaconf_literals import OPTIONS as OPTIONS
-from .reading import read_secrets, read_stored
+from .reading import Stored, read_secrets, read_stored
 
 _INTERPRET: Final = "interpret_releases"
 _STARTUP_OPTIONS: Final = ("defaults", "cache_file", "require_env")
@@ -56,7 +56,7 @@ _RESERVED: Final = re.compile(
 """The top-level names that configure dynaconf or make it load files."""
 _MAX_NAMES_IN_WARNING: Final = 10
 
-_loaded: Final[WeakKeyDictionary[Any, dict[str, dict[str, Any]]]] = WeakKeyDictionary()
+_loaded: Final[WeakKeyDictionary[Any, dict[str, Stored]]] = WeakKeyDictionary()
 """The values that each dynaconf object last loaded, by environment."""
 _warned: Final[set[tuple[str, str]]] = set()
 """The application and path of each setting that a warning has covered."""
@@ -120,7 +120,7 @@ def _load_releases(
 ) -> None:
     loaded = _loaded.setdefault(obj, {})
     try:
-        loaded[env] = _read(obj, dict(options), env, is_reload=env in loaded)
+        loaded[env] = _read(obj, dict(options), env, loaded.get(env))
     except EtcdError as error:
         if env not in loaded or not is_outage(error):
             raise
@@ -128,10 +128,10 @@ def _load_releases(
     finally:
         # To reload, dynaconf has already gone back to its files. That must not outlast an error.
         if env in loaded:
-            _apply(obj, loaded[env], env, key, validate)
+            _apply(obj, loaded[env].values, env, key, validate)
 
 
-def _read(obj: Any, client: dict[str, Any], env: str, *, is_reload: bool) -> dict[str, Any]:
+def _read(obj: Any, client: dict[str, Any], env: str, earlier: Stored | None) -> Stored:
     """Return the values of the releases. ``client`` is a copy of the loader's options."""
     app, inherits, resolve = (client.pop(name, None) for name in ("app", "inherits", "resolve"))
     if app is None:
@@ -141,12 +141,20 @@ def _read(obj: Any, client: dict[str, Any], env: str, *, is_reload: bool) -> dic
         raise InvalidArgument(f"{_INTERPRET} in {OPTIONS} must be True or False; got {interpret!r}")
     startup = {name: client.pop(name) for name in _STARTUP_OPTIONS if name in client}
     is_implicit = env in (_UNNAMED_ENV, _main_env(obj))
-    values = read_stored(
-        app, env, inherits or (), client, implicit_env=is_implicit, is_reload=is_reload, **startup
+    if startup.get("defaults"):
+        raise InvalidArgument(
+            f"'defaults' in {OPTIONS} must be {{}}, which allows a start without etcd; "
+            "put default values into dynaconf's files"
+        )
+    if startup.get("cache_file"):  # One object may load several environments.
+        startup["cache_file"] = f"{startup['cache_file']}.{env}"
+    values, layers = read_stored(
+        app, env, inherits or (), client, implicit_env=is_implicit, earlier=earlier, **startup
     )
     if not interpret:
         values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
-    return dict(resolved(values, literal(read_secrets(values, resolve, dict, app)).__getitem__))
+    secrets = read_secrets(values, resolve, dict, app)
+    return Stored(resolved(values, literal(secrets).__getitem__), layers)
 
 
 def _apply(obj: Any, values: dict[str, Any], env: str, key: str | None, validate: bool) -> None:

@@ -91,7 +91,7 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
             defaults=defaults,
             cache_file=cache_file,
             require_env=require_env,
-        )
+        ).values
         secrets = read_secrets(stored, resolve, settings_cls, app)
         self._values = model_input(settings_cls, resolved(stored, secrets.__getitem__))
         hide_secrets_in_errors(settings_cls, stored, secrets)

@@ -1,7 +1,7 @@
 """One-time read of an application's settings."""
 
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import Any, NamedTuple
 
 from ..arguments import flag
 from ..config import Config
@@ -10,9 +10,9 @@ from ..error_handler.retry_modes import is_outage
 from ..errors import EtcdError, SettingsError
 from ..recipes.configuration.cache_file import ReleaseCacheFile, Releases
 from ..recipes.configuration.files import read_defaults
-from ..recipes.configuration.release import layers
+from ..recipes.configuration.release import Layer, layers
 from ..recipes.configuration.resolved_secrets import RESOLVED
-from ..recipes.configuration.startup import StartupRule
+from ..recipes.configuration.startup import StartupRule, disappeared
 from ..recipes.configuration.values import DEFAULT_ENV, merged
 from ..runtime import events
 from ..sync.client import Client
@@ -20,6 +20,13 @@ from ..sync.recipe_core import core_of
 from ..sync.recipes.release_reader import ReleaseReader
 from ..sync.recipes.secret_resolver import SecretResolver
 from ..sync.recipes.settings import cache_file_of
+
+
+class Stored(NamedTuple):
+    """The merged values of some releases, and the layers of those releases."""
+
+    values: dict[str, Any]
+    layers: Collection[Layer]
 
 
 def read_stored(
@@ -33,13 +40,13 @@ def read_stored(
     cache_file: PathLike | None = None,
     require_env: bool = False,
     implicit_env: bool = False,
-    is_reload: bool = False,
-) -> dict[str, Any]:
+    earlier: Stored | None = None,
+) -> Stored:
     """Return the merged values of the active releases, with their secret references.
 
     ``client`` is the configuration of the temporary client that reads them. ``implicit_env``
-    means that the user did not choose ``env``, so it needs no release. With ``is_reload``, an
-    outage raises, because the caller has better settings than a fallback.
+    means that the user did not choose ``env``, so it needs no release. ``earlier`` is the result
+    that a reload replaces. It is better than any fallback, so a reload raises instead.
     """
     parts = layers(app, env, inherits)
     names_env = env != DEFAULT_ENV and not implicit_env
@@ -49,18 +56,29 @@ def read_stored(
     with Client(config=client) as etcd:
         cache = cache_file_of(core_of(etcd), cache_file)
         try:
-            releases = _read_active(ReleaseReader(etcd, parts), startup, cache)
+            releases = _read_active(ReleaseReader(etcd, parts), startup, cache, earlier)
         except EtcdError as error:
-            if is_reload or not is_outage(error):
+            if earlier or not is_outage(error):
                 raise
             releases = _read_offline(error, startup, cache)
-    return merged([base, *(releases[each][1] for each in parts if each in releases)])
+    values = merged([base, *(releases[each][1] for each in parts if each in releases)])
+    return Stored(values, set(releases))
 
 
 def _read_active(
-    reader: ReleaseReader, startup: StartupRule, cache: ReleaseCacheFile | None
+    reader: ReleaseReader,
+    startup: StartupRule,
+    cache: ReleaseCacheFile | None,
+    earlier: Stored | None,
 ) -> Releases:
     releases = reader.read_active()
+    last_used = earlier.layers if earlier else cache.layers_in(startup.layers) if cache else ()
+    for layer in startup.layers:
+        if layer in last_used and layer not in releases:
+            if earlier:
+                raise SettingsError(disappeared(layer))
+            startup.warn_of_fallback("the cache file", disappeared(layer))
+            return startup.cached(cache)
     if not startup.accepts(releases):
         raise SettingsError(startup.rejection(releases, reader.missing_env()))
     startup.warn_of_unpublished(releases)

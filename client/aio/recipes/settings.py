@@ -1,7 +1,7 @@
 """Dynamic configuration: application settings that track their published releases."""
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from types import MappingProxyType, TracebackType
 from typing import Any, Final, Literal, Self, TypeAlias
@@ -30,10 +30,17 @@ from ...recipes.configuration.release import (
     layers,
     to_json,
 )
-from ...recipes.configuration.startup import NO_CACHE_FILE, ReleaseRequired, StartupRule
+from ...recipes.configuration.startup import (
+    NO_CACHE_FILE,
+    ReleaseRequired,
+    StartupRule,
+    disappeared,
+)
 from ...recipes.configuration.subscription import Subscription, WatchedPath
 from ...recipes.configuration.values import (
     DEFAULT_ENV,
+    Section,
+    check_switches,
     merged,
     path_with_two_values,
     same_names,
@@ -97,6 +104,8 @@ class AsyncLiveSettings[M]:
         """The releases that were last read, valid or not."""
         self._source: Source | None = None
         self._releases: Mapping[Layer, int] = {}
+        self._cached_layers: Collection[Layer] = ()
+        """The layers of which the cache file had a release at startup."""
         self._rejected: Mapping[Layer, int] = {}
         """The releases that were last chosen, if they could not be applied."""
         self._problem = ""
@@ -244,6 +253,8 @@ class AsyncLiveSettings[M]:
     async def _begin(self) -> None:
         """Load the initial settings."""
         resolver = AsyncSecretResolver(self._options.resolve)
+        if cache_file := self._options.cache_file:
+            self._cached_layers = await run_blocking(cache_file.layers_in, self._options.layers)
         try:
             await self._refresh(resolver)
         except SettingsError as error:  # the last valid settings are better than none
@@ -366,17 +377,11 @@ class AsyncLiveSettings[M]:
         startup = self._options.startup
         if not startup.accepts(releases) and not _is_resetting():
             raise ReleaseRequired(startup.rejection(releases, await self._reader.missing_env()))
-        # Like a running instance, a restarted one does not follow an emptied store.
-        starts_empty = self._source is None and not releases
-        if starts_empty and not await self._use_cache_file(is_online=True):
-            self._report_problem(f"the releases of {self._own} have disappeared from the store")
-            return
         if self._seen is None:
             startup.warn_of_unpublished(releases)
         self._seen = releases
         await self._use(releases, "etcd", resolver)
-        if not starts_empty:
-            await self._write_cache_file(releases)
+        await self._write_cache_file(releases)
 
     async def _write_cache_file(self, releases: Releases) -> None:
         if (cache_file := self._options.cache_file) is not None:
@@ -395,8 +400,9 @@ class AsyncLiveSettings[M]:
 
     def _choose(self, layer: Layer, pointer: bytes | None) -> int:
         """Return the release number to use, or 0. Raise SettingsError if the pointer is gone."""
-        if pointer is None and layer in self._releases and not _is_resetting():
-            raise SettingsError(f"the releases of {layer} have disappeared from the store")
+        last_used = self._releases if self._source else self._cached_layers
+        if pointer is None and layer in last_used and not _is_resetting():
+            raise ReleaseRequired(disappeared(layer))
         options = self._options
         return Pointer.from_json(pointer).chosen_by(options.instance, options.labels)
 
@@ -410,8 +416,9 @@ class AsyncLiveSettings[M]:
             return str(error)
         try:
             numbers = {layer: number for layer, (number, _) in releases.items()}
-            if is_online and (aborted := await self._reader.aborted(numbers)):
-                raise SettingsError(aborted)
+            identity = self._options.instance, self._options.labels
+            if is_online and (problem := await self._reader.withdrawn_canary(numbers, *identity)):
+                raise SettingsError(problem)
             await self._use(releases, "copy")
         except SettingsError as error:
             return f"cache file {cache_file.path} cannot be used: {error}"
@@ -438,6 +445,8 @@ class AsyncLiveSettings[M]:
 
     async def _validate(self, values: Mapping[str, Any], resolver: AsyncSecretResolver) -> M:
         """Return the model's instance. Raises SettingsError."""
+        if self._options.model.model is Section:
+            check_switches(self._options.defaults, values)
         return self._options.model.load(values, await resolver.secrets_of(values))
 
     # Background work

@@ -1,6 +1,7 @@
 """The cache file of an application's releases, used at startup while etcd is down."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -46,6 +47,13 @@ class ReleaseCacheFile:
             return str(read_cache_file(self.path)[_LAYERS][-1])
         except OSError, ValueError, TypeError, LookupError, RecursionError:
             return ""
+
+    def layers_in(self, layers: Sequence[Layer]) -> set[Layer]:
+        """Return the layers of which the file has a release. An unusable file has none."""
+        with suppress(SettingsError):
+            if cached := self.read(layers):
+                return set(cached[0])
+        return set()
 
     def read(self, layers: Sequence[Layer]) -> tuple[Releases, str] | None:
         """Return the cached releases and a warning (possibly empty), or None if there is no file.

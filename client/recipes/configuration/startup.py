@@ -20,6 +20,11 @@ class ReleaseRequired(SettingsError):
     """A release that the application requires is missing."""
 
 
+def disappeared(layer: Layer) -> str:
+    """Describe a layer whose keys were deleted after the application had used its release."""
+    return f"the releases of {layer} have disappeared from the store; publish them again, or {{}}"
+
+
 @dataclass(frozen=True, slots=True)
 class StartupRule:
     """What an application does if a release is missing, or if etcd is down."""
@@ -85,7 +90,7 @@ class StartupRule:
             )
 
     def warn_of_fallback(self, fallback: str, cause: str) -> None:
-        """Log what the application runs on because of an outage."""
+        """Log what the application runs on instead of the active releases."""
         own = self.layers[-1]
         events.settings_fallback(own.app, own.env, f"using {fallback}: {cause}")
 

@@ -5,8 +5,9 @@ from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 lazy import json
 
+from ...errors import SettingsError
 from ...timestamps import as_text
-lazy from .paths import below
+lazy from .paths import below, parse_path, value_at
 
 DEFAULT_ENV: Final = "default"
 """The environment whose settings all others inherit."""
@@ -171,6 +172,17 @@ def path_with_two_values(values: Mapping[str, Any]) -> str:
         if other != path:
             return f"{other} and {path} are two settings: keep the nested one"
     return ""
+
+
+def check_switches(defaults: Mapping[str, Any], values: Mapping[str, Any]) -> None:
+    """Raise SettingsError if a text such as "off", which is true in Python, replaces a boolean."""
+    for path, default in _leaves(defaults):
+        value = value_at(values, parse_path(path)) if isinstance(default, bool) else None
+        if isinstance(value, str) and value.strip().lower() in ("false", "off", "no", "0"):
+            raise SettingsError(
+                f"{path}: is the string {value!r}, which counts as true; "
+                "publish a boolean, or pass a model that converts it"
+            )
 
 
 def is_reference(value: Any) -> bool:

@@ -112,14 +112,20 @@ class ReleaseReader:
             found[layer] = number, Release.from_json(number, kv.value).values
         return found
 
-    def aborted(self, numbers: Mapping[Layer, int]) -> str:
-        """Name a release that is known to be a canary that has ended, or return an empty string.
+    def withdrawn_canary(
+        self, numbers: Mapping[Layer, int], instance: str, labels: Mapping[str, str]
+    ) -> str:
+        """Name a release whose canary has ended or excludes the instance, if there is one.
 
-        A failed read also gives an empty string, so that a cache file still works without etcd.
+        A failed read gives an empty string, so that a cache file still works without etcd.
         """
         for layer, number in numbers.items():
             try:
-                if self._is_ended_canary(layer, number):
+                stored = self._kv.get(layer.pointer)
+                canary = Pointer.from_json(stored.value if stored else None).canary(number)
+                if canary and not canary.includes(instance, labels):
+                    return f"release {number} of {layer} is a canary for other instances"
+                if self._is_ended_canary(layer, number, stored):
                     return f"release {number} of {layer} is a canary that has ended"
             except SettingsError:  # A damaged pointer says nothing about the other layers.
                 continue
@@ -127,12 +133,11 @@ class ReleaseReader:
                 break
         return ""
 
-    def _is_ended_canary(self, layer: Layer, number: int) -> bool:
+    def _is_ended_canary(self, layer: Layer, number: int, stored: KeyValue | None) -> bool:
         """Apply the rule of release_search.py: a canary must be running, or have been promoted.
 
         The evidence is the earlier revisions of the pointer, or else the history.
         """
-        stored = self._kv.get(layer.pointer)
         present = Pointer.from_json(stored.value if stored else None)
         if present.release == number or present.canary(number):
             return False

@@ -13,6 +13,7 @@ from dynaconf.utils import parse_conf
 from etcd_pinwheel import InvalidArgument, SettingsError
 from etcd_pinwheel.client.integrations import dynaconf as loader
 from etcd_pinwheel.client.integrations import dynaconf_literals
+from etcd_pinwheel.client.integrations.reading import Stored
 
 pytestmark = pytest.mark.release_independent
 
@@ -39,7 +40,9 @@ def load(monkeypatch, tmp_path, request):
     monkeypatch.setenv("PRIVATE", "private")
 
     def load(release, file=None, etcd=None, **options):
-        monkeypatch.setattr(loader, "read_stored", lambda *_, **__: copy.deepcopy(release))
+        monkeypatch.setattr(
+            loader, "read_stored", lambda *_, **__: Stored(copy.deepcopy(release), ())
+        )
         (tmp_path / "local.json").write_text(json.dumps({"default": file or {}}))
         return Dynaconf(
             environments=True,
@@ -225,7 +228,7 @@ def test_a_copy_does_not_turn_settings_into_options(load, script, name):
 def test_a_copy_keeps_a_setting_that_is_named_like_an_option(load, monkeypatch):
     settings = load({"environment": "eu"}, {"host": "@format {this.ENVIRONMENT}.example"})
     assert settings.host == "eu.example"
-    monkeypatch.setattr(loader, "read_stored", lambda *_, **__: {})
+    monkeypatch.setattr(loader, "read_stored", lambda *_, **__: Stored({}, ()))
     for each in (settings.from_env("other", keep=True), settings.dynaconf_clone()):
         assert (each.environment, each.host) == ("eu", "eu.example")
 

@@ -23,6 +23,7 @@ from pydantic_settings import BaseSettings
 
 from etcd_pinwheel import SettingsError, load_settings
 from etcd_pinwheel.client.integrations import pydantic_settings as integration
+from etcd_pinwheel.client.integrations.reading import Stored
 from etcd_pinwheel.client.recipes.configuration.model import LiveModel, StoredModel
 
 pytestmark = pytest.mark.release_independent
@@ -142,7 +143,7 @@ def through_source(monkeypatch):
 
     def build(model, release, resolve=None):
         monkeypatch.setattr(
-            integration, "read_stored", lambda *_, **__: json.loads(json.dumps(release))
+            integration, "read_stored", lambda *_, **__: Stored(json.loads(json.dumps(release)), ())
         )
 
         class FromEtcd(model):

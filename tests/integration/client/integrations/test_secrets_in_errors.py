@@ -12,6 +12,7 @@ from pydantic_settings import BaseSettings
 from etcd_pinwheel import InvalidArgument, SettingsError
 from etcd_pinwheel.client.integrations import dynaconf as loader
 from etcd_pinwheel.client.integrations import pydantic_settings as source
+from etcd_pinwheel.client.integrations.reading import Stored
 from etcd_pinwheel.client.recipes.configuration.resolved_secrets import RESOLVED
 
 pytestmark = pytest.mark.release_independent
@@ -23,7 +24,9 @@ RELEASE = {"db": {"login": "secret://db"}, "size": 3}
 @pytest.fixture(autouse=True)
 def release(monkeypatch):
     for module in (loader, source):
-        monkeypatch.setattr(module, "read_stored", lambda *_, **__: copy.deepcopy(RELEASE))
+        monkeypatch.setattr(
+            module, "read_stored", lambda *_, **__: Stored(copy.deepcopy(RELEASE), ())
+        )
 
 
 def printed(caught):

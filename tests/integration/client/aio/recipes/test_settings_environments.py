@@ -6,7 +6,7 @@ import pytest
 from dynaconf import Dynaconf
 from pydantic_settings import BaseSettings
 
-from etcd_pinwheel import CallError, Client, PermissionDenied, SettingsError
+from etcd_pinwheel import CallError, Client, InvalidArgument, PermissionDenied, SettingsError
 from etcd_pinwheel.client.integrations.pydantic_settings import EtcdSettingsSource
 from etcd_pinwheel.client.recipes.configuration.selection import Selection
 from etcd_pinwheel.client.sync.recipes.release_reader import ReleaseReader
@@ -86,10 +86,10 @@ def test_pydantic_settings(server, direct):
 def test_dynaconf(server, direct, proxy, logged):
     def read(env, **options):
         arguments = {"environments": True, "env": env} if env else {}
-        return dynaconf_of(server.endpoint, options, **arguments).db
+        return dynaconf_of(server.endpoint, options, **arguments).get("db")
 
     publish(direct)
-    local = {"db": "local"}
+    local = {}
     assert (read(None, defaults=local), read("prod")) == ("test", "prod")
     with pytest.raises(SettingsError, match=MESSAGE):
         read("production")
@@ -98,8 +98,10 @@ def test_dynaconf(server, direct, proxy, logged):
     for env, options in ((None, {}), ("prod", {"defaults": local})):
         with pytest.raises(CallError):
             read(env, **options, **offline)
-    assert read(None, defaults=local, **offline) == "local"
+    assert read(None, defaults=local, **offline) is None
     assert logged[-1]["event"] == "settings_fallback"
+    with pytest.raises(InvalidArgument, match="put default values into dynaconf's files"):
+        read(None, defaults={"db": "local"})
 
 
 def dynaconf_of(endpoint, options=(), **arguments):
@@ -125,7 +127,7 @@ def test_dynaconf_keeps_its_releases_if_a_reload_fails(direct, proxy, tmp_path):
     settings = dynaconf_of(proxy.endpoint, env="prod", settings_files=[str(file)])
     assert settings.db == "prod"
     direct.delete_prefix("settings/")
-    with pytest.raises(SettingsError, match="no active release"):
+    with pytest.raises(SettingsError, match="have disappeared"):
         settings.reload()
     assert settings.db == "prod"
     proxy.refuse()
@@ -147,7 +149,11 @@ def test_the_integrations_start_from_a_cache_file(server, direct, proxy, tmp_pat
     offline = {"endpoints": [proxy.endpoint], "timeout": 0.2}
     with pytest.raises(CallError, match="does not exist yet"):
         read(offline)
-    assert read({"endpoints": [server.endpoint]}) == read(offline) == ("prod", "prod")
+    online = {"endpoints": [server.endpoint]}
+    assert read(online) == ("prod", "prod")
+    assert dynaconf_of(server.endpoint, {"cache_file": str(tmp_path / "dynaconf")}).db == "test"
+    direct.delete_prefix("settings/shop/prod/")
+    assert read(online) == read(offline) == ("prod", "prod")
 
 
 def test_a_partial_copy_keeps_a_concurrent_change(direct, monkeypatch):

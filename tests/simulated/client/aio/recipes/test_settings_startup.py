@@ -121,3 +121,33 @@ async def test_an_empty_cache_file_is_no_choice_of_defaults(etcd_cluster, etcd, 
     (cache_file := tmp_path / "cache.json").write_text('{"layers": ["shop/default"]}')
     with outage(etcd_cluster), pytest.raises(CallError, match="lacks a required release"):
         await etcd.settings("shop", Settings, cache_file=cache_file).open()
+
+
+async def test_a_deleted_layer_does_not_replace_the_cache_file(etcd, tmp_path):
+    options = {"env": "prod", "cache_file": tmp_path / "cache.json"}
+    await etcd.releases("shop").publish({"db": "shared"})
+    await etcd.releases("shop", env="prod").publish({})
+    for source in ("etcd", "copy", "copy"):
+        async with etcd.settings("shop", Settings, **options) as settings:
+            assert (settings.source, settings.current.db) == (source, "shared")
+        await etcd.delete_prefix("settings/shop/default/")
+
+
+async def test_a_cache_file_does_not_bring_back_a_canary_for_other_instances(etcd, tmp_path):
+    releases = etcd.releases("shop")
+    options = {"cache_file": tmp_path / "cache.json", "labels": {"zone": "a"}}
+    await releases.publish({"db": ["invalid"]})
+    canary = await releases.start_trial({"db": "canary"})
+    async with etcd.settings("shop", Settings, **options):
+        pass
+    await releases.widen_trial(canary.number, labels={"zone": "b"})
+    with pytest.raises(SettingsError, match="is a canary for other instances"):
+        await etcd.settings("shop", Settings, **options).open()
+
+
+async def test_a_string_that_reads_as_false_does_not_replace_a_boolean(etcd):
+    await etcd.releases("shop").publish({"door": {"closed": "off"}, "mode": "off"})
+    with pytest.raises(SettingsError, match=r"door\.closed: is the string 'off', which counts as"):
+        await etcd.settings("shop", defaults={"door": {"closed": False}}).open()
+    async with etcd.settings("shop", defaults={"mode": "on"}) as settings:
+        assert settings.current.mode == "off"
