@@ -39,6 +39,11 @@ _ORDINARY: Final = re.compile(
     rf"|(?:[a-z.-]+@)?{_HOST}|[a-z]+://{_HOST}(?:/{_PART})*"
 )
 """A weak text, a few words such as ``billing_app`` or ``eu-west-1``, or a plain address."""
+_PUBLIC_PART: Final = re.compile(
+    r"(?i).*(?:user|name|host|database|region|engine|project_?id|identifier|email|path|file)|ca"
+)
+"""The name of a part that says where a credential applies, such as ``dbname``."""
+_TOKEN: Final = re.compile(r"[A-Za-z0-9]+")
 _PASSWORD_IN_TEXT: Final = re.compile(
     r":([^\s:/@]+)@"
     r"|(?i:pass(?:word|wd|phrase)?|pwd|secret|token)[\"']? ?[=:] ?[\"']?([^\s\"',;&}]+)"
@@ -69,6 +74,8 @@ class _Resolved(NamedTuple):
             return True
         if self.is_part and name.lower() == "key":
             return True
+        if self.is_part and _PUBLIC_PART.fullmatch(name):
+            return bool(secret_spans(text))
         return _ORDINARY.fullmatch(text) is None
 
 
@@ -140,6 +147,7 @@ class ResolvedSecrets:
             if search(text) or text in self._credentials:
                 # A parser may quote only the part that it could not read.
                 secrets = [text[start:end] for start, end in secret_spans(text)] or [text]
+                secrets += [each for each in _TOKEN.findall(text) if not _WEAK.fullmatch(each)]
                 parts.update(
                     secret[start : start + HEAD_LENGTH]
                     for secret in secrets

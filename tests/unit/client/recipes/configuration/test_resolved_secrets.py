@@ -221,3 +221,14 @@ def test_a_plain_address_or_name_may_occur_elsewhere(text):
     load(Section, {"target": REFERENCE}, text)
     assert not RESOLVED.is_in({"note": f"see {text}"})
     assert RESOLVED.is_in({"target": text})
+
+
+def test_the_public_parts_of_a_secret_may_occur_elsewhere():
+    secret = {"dbname": "subscriptions", "region": "us-gov-west-1", "password": "hunter2"}
+    load(Section, {"db": REFERENCE}, secret)
+    assert not RESOLVED.is_in({"note": "more load on subscriptions in us-gov-west-1"})
+
+
+def test_a_message_may_not_quote_a_token_next_to_a_password():
+    settings = load(Section, {"login": REFERENCE}, '{"password": "hunter2", "seed": "JBSWY3DPEH"}')
+    assert RESOLVED.may_be_quoted("invalid literal: 'JBSWY3DPEH'", [settings])
