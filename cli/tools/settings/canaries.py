@@ -151,7 +151,8 @@ def widen(
     """Change which instances run the canary release NUMBER.
 
     A limit that you do not pass stays. Raising the percentage keeps the instances that were already
-    selected. --label replaces all of the canary's labels.
+    selected. --label replaces all of the canary's labels. Without --force, it adds no instances if
+    the release lacks a change that became active after its canary started.
     """
     if labels and no_labels:
         raise BadArguments("--label and --no-labels cannot be combined")
@@ -161,7 +162,9 @@ def widen(
     new_labels = labels if labels or no_labels else None
     releases = _Canaries(session, app, env, checks, force)
     release = releases.get_valid(number)
-    change = releases.widen_trial(number, labels=new_labels, percent=percent, based_on=based_on)
+    change = releases.widen_trial(
+        number, labels=new_labels, percent=percent, force=force, based_on=based_on
+    )
     _report_canary(session, releases, checks, change, release)
 
 

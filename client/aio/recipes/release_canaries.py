@@ -10,7 +10,12 @@ from ...errors import CanaryEnded, InvalidArgument, SettingsConflict, SettingsEr
 from ...operations.txn import Txn, put
 from ...recipes.configuration.canary_history import Rollout
 from ...recipes.configuration.model import Values
-from ...recipes.configuration.promotion import check_promotion, overwritten
+from ...recipes.configuration.promotion import (
+    adds_instances,
+    check_promotion,
+    check_widening,
+    overwritten,
+)
 from ...recipes.configuration.reach import Reach
 from ...recipes.configuration.release import (
     Canary,
@@ -115,6 +120,7 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
         *,
         labels: Mapping[str, str] | None = None,
         percent: float | None = None,
+        force: bool = False,
         based_on: BasedOn = None,
     ) -> CanaryChange:
         """Change which instances use a running canary. A limit that is not passed stays.
@@ -124,6 +130,8 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
             labels: Labels that replace the current ones. ``{}`` removes them, and None keeps them.
             percent: The percentage of matching instances that take part. Raising it keeps the
                 instances that were already selected. None keeps the current one.
+            force: Whether to add instances although the release lacks a change that became active
+                after the canary started.
             based_on: A token from :meth:`state`, or the number of the release that must be active.
                 None skips the check.
 
@@ -133,7 +141,7 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
         Raises:
             CanaryEnded: The release is not a running canary.
             SettingsConflict: The state does not match ``based_on``.
-            SettingsError: The release does not exist.
+            SettingsError: The release does not exist, or lacks a later change.
             InvalidArgument: ``labels`` or ``percent`` is invalid, or neither is passed.
         """
         if labels is None and percent is None:
@@ -141,10 +149,14 @@ class AsyncReleaseCanaries(AsyncReleaseWriter):
                 "labels or percent is required; labels={}, percent=100 selects all instances"
             )
         RESOLVED.check_arguments(labels=labels)
-        await self.get(whole_number("number", number, 1))
+        flag("force", force)
+        release = await self.get(whole_number("number", number, 1))
         while True:
             head = await self._head(based_on)
-            canary = _with_limits(await self._running(head, number), labels, percent)
+            before = await self._running(head, number)
+            canary = _with_limits(before, labels, percent)
+            if not force and adds_instances(before, canary):
+                check_widening(self._layer, number, await self._overwritten(head, release))
             moved = head.pointer.start_trial(canary)
             reach = (await self._audience(head)).reach(moved, number)
             self._check_reach(reach, number)

@@ -48,12 +48,12 @@ class ReleaseCacheFile:
         except OSError, ValueError, TypeError, LookupError, RecursionError:
             return ""
 
-    def layers_in(self, layers: Sequence[Layer]) -> set[Layer]:
+    def layers_in(self, layers: Sequence[Layer]) -> list[Layer]:
         """Return the layers of which the file has a release. An unusable file has none."""
         with suppress(SettingsError):
             if cached := self.read(layers):
-                return set(cached[0])
-        return set()
+                return list(cached[0])
+        return []
 
     def read(self, layers: Sequence[Layer]) -> tuple[Releases, str] | None:
         """Return the cached releases and a warning (possibly empty), or None if there is no file.

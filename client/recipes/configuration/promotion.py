@@ -1,12 +1,12 @@
-"""The reasons not to promote a canary. No I/O."""
+"""The reasons not to promote or widen a canary. No I/O."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from ...errors import CanaryRejected
+from ...errors import CanaryRejected, SettingsError
 from .paths import Steps, path_text
 from .reach import Reach
-from .release import Layer
+from .release import Canary, Layer
 from .values import is_same
 
 MAX_NAMED: Final = 5
@@ -57,6 +57,20 @@ def check_promotion(layer: Layer, number: int, reach: Reach, paths: Sequence[str
         )
         error.add_note("to promote it anyway, pass force=True")
         raise error
+
+
+def adds_instances(before: Canary, after: Canary) -> bool:
+    """Return whether new limits may select an instance that the old ones did not."""
+    return after.percent > before.percent or not before.labels.items() <= after.labels.items()
+
+
+def check_widening(layer: Layer, number: int, paths: Sequence[str]) -> None:
+    """Raise SettingsError if a canary would overwrite ``paths`` on further instances."""
+    if paths:
+        raise SettingsError(
+            f"release {number} of {layer} would overwrite changes made since its canary started:"
+            f" {_listed(paths)}; start a new canary from the active settings, or force the change"
+        )
 
 
 def _listed(names: Sequence[str]) -> str:

@@ -174,10 +174,10 @@ def path_with_two_values(values: Mapping[str, Any]) -> str:
     return ""
 
 
-def check_switches(defaults: Mapping[str, Any], values: Mapping[str, Any]) -> None:
+def check_switches(overridden: Mapping[str, Any], values: Mapping[str, Any]) -> None:
     """Raise SettingsError if a text such as "off", which is true in Python, replaces a boolean."""
-    for path, default in _leaves(defaults):
-        value = value_at(values, parse_path(path)) if isinstance(default, bool) else None
+    for path, earlier in _leaves(overridden):
+        value = value_at(values, parse_path(path)) if isinstance(earlier, bool) else None
         if isinstance(value, str) and value.strip().lower() in ("false", "off", "no", "0"):
             raise SettingsError(
                 f"{path}: is the string {value!r}, which counts as true; "

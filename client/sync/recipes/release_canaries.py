@@ -11,7 +11,12 @@ from ...errors import CanaryEnded, InvalidArgument, SettingsConflict, SettingsEr
 from ...operations.txn import Txn, put
 from ...recipes.configuration.canary_history import Rollout
 from ...recipes.configuration.model import Values
-from ...recipes.configuration.promotion import check_promotion, overwritten
+from ...recipes.configuration.promotion import (
+    adds_instances,
+    check_promotion,
+    check_widening,
+    overwritten,
+)
 from ...recipes.configuration.reach import Reach
 from ...recipes.configuration.release import (
     Canary,
@@ -116,6 +121,7 @@ class ReleaseCanaries(ReleaseWriter):
         *,
         labels: Mapping[str, str] | None = None,
         percent: float | None = None,
+        force: bool = False,
         based_on: BasedOn = None,
     ) -> CanaryChange:
         """Change which instances use a running canary. A limit that is not passed stays.
@@ -125,6 +131,8 @@ class ReleaseCanaries(ReleaseWriter):
             labels: Labels that replace the current ones. ``{}`` removes them, and None keeps them.
             percent: The percentage of matching instances that take part. Raising it keeps the
                 instances that were already selected. None keeps the current one.
+            force: Whether to add instances although the release lacks a change that became active
+                after the canary started.
             based_on: A token from :meth:`state`, or the number of the release that must be active.
                 None skips the check.
 
@@ -134,7 +142,7 @@ class ReleaseCanaries(ReleaseWriter):
         Raises:
             CanaryEnded: The release is not a running canary.
             SettingsConflict: The state does not match ``based_on``.
-            SettingsError: The release does not exist.
+            SettingsError: The release does not exist, or lacks a later change.
             InvalidArgument: ``labels`` or ``percent`` is invalid, or neither is passed.
         """
         if labels is None and percent is None:
@@ -142,10 +150,14 @@ class ReleaseCanaries(ReleaseWriter):
                 "labels or percent is required; labels={}, percent=100 selects all instances"
             )
         RESOLVED.check_arguments(labels=labels)
-        self.get(whole_number("number", number, 1))
+        flag("force", force)
+        release = self.get(whole_number("number", number, 1))
         while True:
             head = self._head(based_on)
-            canary = _with_limits(self._running(head, number), labels, percent)
+            before = self._running(head, number)
+            canary = _with_limits(before, labels, percent)
+            if not force and adds_instances(before, canary):
+                check_widening(self._layer, number, self._overwritten(head, release))
             moved = head.pointer.start_trial(canary)
             reach = (self._audience(head)).reach(moved, number)
             self._check_reach(reach, number)

@@ -358,8 +358,13 @@ class LiveSettings[M]:
         """
         pointers, revision = self._reader.pointers()
         self._watch_pointers(revision)
-        chosen = {layer: self._choose(layer, data) for layer, data in pointers.items()}
+        instance, labels = self._options.instance, self._options.labels
+        chosen = {
+            layer: Pointer.from_json(data).chosen_by(instance, labels)
+            for layer, data in pointers.items()
+        }
         try:
+            self._check_none_disappeared(pointers)
             self._apply(self._reader.read(chosen), resolver)
         except SettingsError:
             self._rejected = chosen
@@ -393,13 +398,11 @@ class LiveSettings[M]:
         if self._problem:  # the test's values are still the last valid ones
             raise SettingsError(f"{self._problem}; publish valid settings in a session fixture")
 
-    def _choose(self, layer: Layer, pointer: bytes | None) -> int:
-        """Return the release number to use, or 0. Raise SettingsError if the pointer is gone."""
-        last_used = self._releases if self._source else self._cached_layers
-        if pointer is None and layer in last_used and not _is_resetting():
-            raise ReleaseRequired(disappeared(layer))
-        options = self._options
-        return Pointer.from_json(pointer).chosen_by(options.instance, options.labels)
+    def _check_none_disappeared(self, pointers: Mapping[Layer, bytes | None]) -> None:
+        """Raise SettingsError if the pointer of a layer that the instance has used is gone."""
+        for layer in self._releases if self._source else self._cached_layers:
+            if pointers[layer] is None and not _is_resetting():
+                raise ReleaseRequired(disappeared(layer))
 
     def _use_cache_file(self, *, is_online: bool) -> str:
         """Load the cache file. Return the reason if that fails, otherwise an empty string."""
@@ -435,13 +438,20 @@ class LiveSettings[M]:
             self._condition.notify_all()
 
     def _merge(self, releases: Releases) -> dict[str, Any]:
-        layers = [releases[each][1] for each in self._options.layers if each in releases]
-        return merged([self._options.defaults, *layers])
+        """Return the values of the defaults and the releases. Raises SettingsError."""
+        options = self._options
+        parts = [
+            options.defaults,
+            *(releases[each][1] for each in options.layers if each in releases),
+        ]
+        values = merged(parts)
+        if options.model.model in (Section, dict):  # A model would convert the string.
+            for overridden in parts[:-1]:
+                check_switches(overridden, values)
+        return values
 
     def _validate(self, values: Mapping[str, Any], resolver: SecretResolver) -> M:
         """Return the model's instance. Raises SettingsError."""
-        if self._options.model.model is Section:
-            check_switches(self._options.defaults, values)
         return self._options.model.load(values, resolver.secrets_of(values))
 
     # Background work

@@ -405,6 +405,31 @@ async def test_a_promotion_does_not_discard_an_earlier_one(etcd, first, second, 
     assert (await releases.current()).values == second
 
 
+async def test_an_outdated_canary_can_be_narrowed_but_not_widened(etcd):
+    releases = etcd.releases("shop")
+    await releases.publish({"size": 1})
+    await releases.start_trial({"size": 2})
+    await releases.start_trial({"size": 1, "new": True}, labels={"zone": "a"}, percent=50)
+    await releases.promote(2)
+    for limits in ({"percent": 60}, {"labels": {}}, {"labels": {"zone": "b"}}):
+        with pytest.raises(SettingsError, match="since its canary started: size;"):
+            await releases.widen_trial(3, **limits)
+    await releases.widen_trial(3, labels={"zone": "a", "rack": "1"}, percent=10)
+    assert (await releases.widen_trial(3, percent=100, force=True)).canary.percent == 100
+
+
+async def test_an_instance_that_lost_a_layer_rejects_a_canary(etcd):
+    await etcd.releases("shop").publish({})
+    releases = etcd.releases("shop", env="prod")
+    await releases.publish({"size": 1})
+    async with etcd.settings("shop", env="prod"):
+        await etcd.delete_prefix("settings/shop/default/")
+        await releases.start_trial({"size": 2})
+        await asyncio.sleep(2)
+        with pytest.raises(CanaryRejected, match="have disappeared"):
+            await releases.promote(2)
+
+
 async def test_a_canary_without_a_recorded_base_is_promoted(etcd):
     releases = await with_canary(etcd)
     await releases.start_trial({"size": 3})

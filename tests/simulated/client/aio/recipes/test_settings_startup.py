@@ -151,3 +151,6 @@ async def test_a_string_that_reads_as_false_does_not_replace_a_boolean(etcd):
         await etcd.settings("shop", defaults={"door": {"closed": False}}).open()
     async with etcd.settings("shop", defaults={"mode": "on"}) as settings:
         assert settings.current.mode == "off"
+    await etcd.releases("common").publish({"mode": True})
+    with pytest.raises(SettingsError, match="mode: is the string 'off'"):
+        await etcd.settings("shop", dict, inherits="common").open()
