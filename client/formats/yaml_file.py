@@ -17,7 +17,6 @@ from ...base.internals import require
 from ...base.text.yaml_limits import bounded_yaml
 from ...base.text.yaml_problems import describe_error
 from ..timestamps import with_text
-from .placeholders import has_placeholder, marked
 from .yaml_scalars import Scalar, readings
 
 require("ruamel.yaml", SafeConstructor, "construct_object", "flatten_mapping")
@@ -33,8 +32,7 @@ _TAG: Final = re.compile(r"(?:&\S+\s+)?!\S")
 def read_yaml(text: str) -> list[Any]:
     """Parse YAML, and return its documents that are not empty. Raises ValueError.
 
-    An unquoted scalar that may be a boolean, a number or a timestamp is returned as a ``Scalar``,
-    and one with a placeholder as ``Unfilled``.
+    An unquoted scalar that may be a boolean, a number or a timestamp is returned as a ``Scalar``.
     """
     yaml = bounded_yaml()
     yaml.Constructor = _Constructor
@@ -69,7 +67,7 @@ class _Constructor(SafeConstructor):
         else:
             return super().construct_object(node)
         if isinstance(value, str) and isinstance(value_1_1, str):
-            return marked(value, node.start_mark.line + 1)
+            return value
         return Scalar(node.value, node.start_mark.line + 1, value, value_1_1)
 
     def _construct_tagged(self, node: ScalarNode) -> Any:
@@ -114,7 +112,7 @@ class _Representer(RoundTripRepresenter):
 
     def represent_str(self, data: str) -> ScalarNode:
         is_text = all(isinstance(each, str) for each in readings(data))
-        style = None if is_text and not has_placeholder(data) else "'"
+        style = None if is_text else "'"
         if set(data) & set("\x85\u2028\u2029"):  # These are line breaks in YAML 1.1.
             style = '"'
         return self.represent_scalar("tag:yaml.org,2002:str", data, style=style)

@@ -10,8 +10,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
-from .placeholders import Unfilled
-
 _Numbers: TypeAlias = Sequence[tuple[re.Pattern[str], Callable[[str], float]]]
 
 
@@ -168,4 +166,4 @@ def with_values(document: Any, choose: Callable[[Scalar], Any] = lambda each: ea
         return {with_values(name, choose): with_values(inner, choose) for name, inner in items}
     if isinstance(document, list | tuple | set):
         return type(document)(with_values(each, choose) for each in document)
-    return str(document) if isinstance(document, Unfilled) else document
+    return document

@@ -15,6 +15,7 @@ from ....client.recipes.configuration.file_options import (
     DottedNames,
     FileOptions,
     OptionNeeded,
+    Placeholders,
 )
 from ....client.recipes.configuration.files import (
     check_dotted_names,
@@ -57,6 +58,7 @@ _READING_OPTIONS: Final = (
         "--nest-dotted-names", is_flag=True, help="Read db.pool_size as pool_size inside db."
     ),
     click.option("--dotted-names", is_flag=True, help="Keep names with dots as they are written."),
+    click.option("--keep-placeholders", is_flag=True, help="Keep ${NAME} and <%= ... %> as text."),
 )
 
 
@@ -71,12 +73,14 @@ def with_file_options(command: Callable[..., None]) -> Callable[..., None]:
         profiles: Sequence[str],
         nest_dotted_names: bool,
         dotted_names: bool,
+        keep_placeholders: bool,
         **others: Any,
     ) -> None:
         if nest_dotted_names and dotted_names:
             raise BadArguments("--nest-dotted-names and --dotted-names cannot be combined")
         dots: DottedNames | None = "nest" if nest_dotted_names else "keep" if dotted_names else None
-        options = FileOptions(encoding, file_format, profiles or None, dots, _as_flag)
+        placeholders: Placeholders | None = "keep" if keep_placeholders else None
+        options = FileOptions(encoding, file_format, profiles or None, dots, placeholders, _as_flag)
         command(options=options, **others)
 
     for option in reversed(_READING_OPTIONS):
@@ -85,6 +89,11 @@ def with_file_options(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def read_file(file: str, options: FileOptions) -> dict[str, Any]:
+    """Return a file's settings for a comparison, in which placeholders are only text."""
+    return _read(file, replace(options, placeholders="keep"))
+
+
+def _read(file: str, options: FileOptions) -> dict[str, Any]:
     """Return a file's settings as a release would store them, and print any warnings."""
     values, warnings = read_settings(file, options)
     _warn(file, warnings)
@@ -97,7 +106,7 @@ def read_file(file: str, options: FileOptions) -> dict[str, Any]:
 
 def read_for_publishing(file: str, options: FileOptions, model: type[Any] | None) -> dict[str, Any]:
     """Like ``read_file``, but reject a file that is probably not what the user meant to publish."""
-    path, values = Path(file), read_file(file, replace(options, model=model))
+    path, values = Path(file), _read(file, replace(options, model=model))
     # A pipe cannot be read a second time.
     if not values and not (path.is_file() and has_empty_mapping(path.read_bytes(), options)):
         hint = "to remove all settings, publish a .json file that contains {}"
@@ -117,6 +126,8 @@ def save_file(values: Mapping[str, Any], file: str, file_format: Format | None) 
 def _as_flag(option: str, value: str) -> str:
     if option == "dotted_names":
         return "--nest-dotted-names" if value == "nest" else "--dotted-names"
+    if option == "placeholders":
+        return "--keep-placeholders"
     return f"--{option} {shell_word(value)}"
 
 

@@ -7,7 +7,8 @@ from typing import Any, Literal, TypeAlias
 from ...formats.suffixes import Format
 
 DottedNames: TypeAlias = Literal["nest", "keep"]
-Option: TypeAlias = Literal["encoding", "format", "profile", "dotted_names"]
+Placeholders: TypeAlias = Literal["keep"]
+Option: TypeAlias = Literal["encoding", "format", "profile", "dotted_names", "placeholders"]
 
 
 class OptionNeeded(ValueError):
@@ -39,6 +40,7 @@ class FileOptions:
     format: Format | None = None
     profile: str | Sequence[str] | None = None
     dotted_names: DottedNames | None = None
+    placeholders: Placeholders | None = None
     spell: Callable[[str, str], str] = _as_argument
     """Formats an option and its value for error messages, for example as a command-line flag."""
     use_environment: bool = True

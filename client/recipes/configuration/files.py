@@ -13,7 +13,6 @@ from ....base.text.nesting import TooDeep, check_depth
 from ....base.text.text_files import UndecodableText, decode_text, encoding_of, paste_hint
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
-from ...formats.placeholders import Unfilled
 from ...formats.suffixes import FORMATS, Format, format_of
 from ...runtime import events
 from .dotted_names import (
@@ -25,13 +24,14 @@ from .dotted_names import (
     nest,
 )
 from .file_formats import parse, serialize
-from .file_options import DottedNames, FileOptions, OptionNeeded
+from .file_options import DottedNames, FileOptions, OptionNeeded, Placeholders
+from .placeholders import check_placeholders
 from .profiles import select_documents
 from .quarkus import unapplied_profiles
 from .release import check_size, stored_form
 from .resolved_secrets import RESOLVED
 from .spring_features import check_imports, check_profile_files, check_relaxed_names
-from .values import all_values, differences, same_names
+from .values import differences, same_names
 lazy from ...formats.yaml_scalars import Scalar, with_values
 lazy from .yaml_types import decide_scalars
 
@@ -54,12 +54,12 @@ def load_settings(
     format: Format | None = None,  # noqa: A002
     profile: str | Sequence[str] | None = None,
     dotted_names: DottedNames | None = None,
+    placeholders: Placeholders | None = None,
 ) -> dict[str, Any]:
     """Load settings from a TOML, YAML, JSON, ``.env``, ``.properties`` or INI file.
 
     A value that YAML 1.1 and 1.2 read differently, such as ``off`` or ``0644``, is rejected unless
-    ``model`` decides its meaning. A placeholder such as ``${HOST}`` in a YAML, INI or
-    ``.properties`` file is rejected unless it is quoted or escaped.
+    ``model`` decides its meaning.
 
     All values in ``.env``, ``.properties`` and INI files are strings. In a ``.env`` file, names are
     lowercased, and ``__`` separates nested names. JSON may have comments and trailing commas if the
@@ -77,6 +77,8 @@ def load_settings(
             several profiles, or names such as ``%prod.port``.
         dotted_names: ``"nest"`` reads ``db.pool_size`` as ``pool_size`` inside ``db``, and
             ``"keep"`` reads it as one name. By default, only ``.properties`` files are nested.
+        placeholders: ``"keep"`` loads a placeholder such as ``${HOST}`` or ``<%= ... %>`` as text.
+            By default it is rejected, except in a ``.env`` file, which expands its variables.
 
     Returns:
         The settings as nested dicts. An empty file gives an empty dict.
@@ -86,7 +88,8 @@ def load_settings(
         InvalidArgument: The file is malformed, ambiguous, larger than 4 MB or nested more than 100
             levels, or its format requires the ``settings`` extra and that is not installed.
     """
-    return _load(path, FileOptions(encoding, format, profile, dotted_names, model=model))
+    options = FileOptions(encoding, format, profile, dotted_names, placeholders, model=model)
+    return _load(path, options)
 
 
 def read_defaults(
@@ -96,7 +99,7 @@ def read_defaults(
     if defaults is None or isinstance(defaults, Mapping):
         return defaults or {}
     spell = "defaults=load_settings(path, {}={!r})".format
-    return _load(defaults, FileOptions(spell=spell, model=model))
+    return _load(defaults, FileOptions(placeholders="keep", spell=spell, model=model))
 
 
 def save_settings(
@@ -105,7 +108,9 @@ def save_settings(
     *,
     format: Format | None = None,  # noqa: A002
 ) -> None:
-    """Save settings to a UTF-8 file that only its owner can read, replacing any file atomically.
+    """Save settings to a UTF-8 file.
+
+    A new file gets mode 0600. An existing file is rewritten in place, and keeps its mode.
 
     A warning is logged for settings that :func:`load_settings` will read differently, such as
     numbers in a ``.env`` file. A ``.env`` file is safe to source in a shell, so it cannot hold:
@@ -141,6 +146,8 @@ def read_settings(path: PathLike, options: FileOptions) -> tuple[dict[str, Any],
         raise InvalidArgument(
             f"dotted_names must be 'nest' or 'keep'; got {options.dotted_names!r}"
         )
+    if options.placeholders not in (None, "keep"):
+        raise InvalidArgument(f"placeholders must be 'keep' or None; got {options.placeholders!r}")
     with file.open("rb") as opened:
         data = opened.read(MAX_FILE_BYTES + 1)
     with _errors_naming(file):
@@ -193,9 +200,9 @@ def decode_settings(
             check_profile_files(file, profiles)
             check_imports(file, selected)
     values = _combine(selected, file_format, options)
-    _check_placeholders(values, file_format)
     if file_format == "yaml":
         values = _with_yaml_values(values, options)
+    check_placeholders(values, file_format, options)
     return values, _truncated(warnings)
 
 
@@ -315,19 +322,6 @@ def _combine(selected: Sequence[Any], file_format: Format, options: FileOptions)
             check_relaxed_names(selected)
         _check_overrides(values, options, is_nested=is_nested)
     return values
-
-
-def _check_placeholders(values: Mapping[Any, Any], file_format: Format) -> None:
-    """Raise ValueError if a value has a placeholder that is neither quoted nor escaped."""
-    lines = {value.line for _, value in all_values(values) if isinstance(value, Unfilled)}
-    if not lines:
-        return
-    places = ", ".join(_truncated([f"line {line}" for line in sorted(lines)]))
-    how = "a backslash before it" if file_format == "properties" else "the value in quotes"
-    raise ValueError(
-        f"a ${{...}} or <%= %> placeholder is not filled in ({places}); write the value or a "
-        f"secret:// reference instead, or put {how} to keep it as text"
-    )
 
 
 def _with_yaml_values(values: Mapping[Any, Any], options: FileOptions) -> dict[str, Any]:

@@ -12,7 +12,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from ....base.text.limits import Expansion
-from ...formats.placeholders import marked
 
 _DEFAULTS: Final = configparser.DEFAULTSECT
 _TO_KEEP: Final = "put the value in quotes to keep it as text"
@@ -132,7 +131,7 @@ def _option(name: str, written: str | None, line: int) -> _Option:
     for pattern, problem in _AMBIGUOUS:
         if pattern.search(written):
             raise ValueError(f"line {line} has {problem}")
-    return _Option(name, marked(written, line), line, _REFERENCE.findall(written.lower()))
+    return _Option(name, written, line, _REFERENCE.findall(written.lower()))
 
 
 def _values(

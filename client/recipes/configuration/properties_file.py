@@ -7,14 +7,12 @@ from typing import Any, Final
 
 import javaproperties
 
-from ...formats.placeholders import has_placeholder, marked
 from .dotted_names import WORD, split_name
 from .file_options import FileOptions, OptionNeeded
 
 _NEXT_DOCUMENT: Final = re.compile(r"[#!]---\s*")
 """The comment that separates documents, since Spring Boot 2.4."""
 _SECTION_HEADER: Final = re.compile(r"\s*\[[^\[\]]+\]\s*(?:[;#].*)?")
-_ESCAPE: Final = re.compile(r"\\.")
 _BLANKS: Final = " \t\f"
 
 
@@ -36,8 +34,7 @@ def read_properties(text: str, options: FileOptions) -> tuple[list[dict[str, str
         for name, value in entries.items():
             if documents[-1].get(name, value) != value:
                 warnings.append(f"line {number} sets {name} again, and the last value is used")
-            is_unescaped = has_placeholder(_ESCAPE.sub("_", line))
-            documents[-1][name] = marked(value, number) if is_unescaped else value
+            documents[-1][name] = value
     return documents, warnings
 
 
@@ -50,8 +47,7 @@ def write_properties(values: Mapping[str, Any]) -> str:
         if value in (None, {}, []):
             raise ValueError(f"{name} is {json.dumps(value)}, which a .properties file cannot hold")
         entries[name] = value if isinstance(value, str) else json.dumps(value)
-    # javaproperties already escapes the = of the other kind of placeholder
-    return javaproperties.dumps(entries, timestamp=False).replace("${", r"\${")
+    return javaproperties.dumps(entries, timestamp=False)
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, str]]:

@@ -7,7 +7,12 @@ from typing import Any, Final, get_args
 
 from ....client.errors import InvalidArgument
 from ....client.formats.suffixes import FORMATS
-from ....client.recipes.configuration.file_options import DottedNames, FileOptions, OptionNeeded
+from ....client.recipes.configuration.file_options import (
+    DottedNames,
+    FileOptions,
+    OptionNeeded,
+    Placeholders,
+)
 from ....client.recipes.configuration.files import (
     check_dotted_names,
     choose_format,
@@ -26,6 +31,7 @@ _HINTS: Final = {
     "encoding": "manage.needs-encoding",
     "profile": "manage.needs-profile",
     "dotted_names": "manage.needs-dotted-names",
+    "placeholders": "manage.needs-placeholders",
 }
 
 
@@ -54,6 +60,9 @@ class Upload:
             profile=fields.text("profile", "").strip() or None,
             dotted_names=choice(
                 fields.text("dotted_names", ""), "dotted_names", get_args(DottedNames)
+            ),
+            placeholders=choice(
+                fields.text("placeholders", ""), "placeholders", get_args(Placeholders)
             ),
             use_environment=False,
             model=model,

@@ -7,6 +7,7 @@ from playwright.sync_api import expect
 from pydantic import BaseModel, Field
 
 from etcd_pinwheel import load_settings
+from etcd_pinwheel.console.screens.settings.exchange import exported
 from tests.support.console.served_console import ServedConsole, new_cluster
 
 pytestmark = pytest.mark.process
@@ -195,6 +196,30 @@ def test_a_read_only_console_exports_every_format(open_page, read_only, etcd, ax
     expect(dialog).to_contain_text("limit is null, which TOML cannot hold")
     expect(button(dialog, "Download")).to_be_disabled()
     assert axe(page) == []
+
+
+@pytest.mark.parametrize(
+    ("language", "texts"),
+    [
+        ("en", ("More", "Import…", "Settings", "Placeholders", "Keep as text", "Publish")),
+        ("zh", ("更多", "导入…", "配置内容", "占位符", "保留为文本", "发布")),
+    ],
+)
+def test_an_exported_placeholder_is_imported_on_request(open_page, etcd, language, texts):
+    more, import_file, content, label, keep, publish = texts
+    values, releases = {"greeting": "Hello ${name}"}, etcd.releases(f"mail-{language}")
+    releases.publish({"greeting": "Hello"})
+    page = open_page(f"settings/mail-{language}/default", language=language)
+    button(page, more).click()
+    page.locator(".manage-menu").get_by_text(import_file).click()
+    dialog = page.get_by_role("dialog")
+    text = exported(values, "yaml", None)["text"]
+    dialog.get_by_role("textbox", name=content, exact=True).fill(text)
+    expect(dialog).to_contain_text(f"“{keep}”")
+    dialog.get_by_label(label).select_option(keep)
+    button(dialog, publish).click()
+    expect(dialog).to_be_hidden()
+    assert releases.current().values == values
 
 
 def test_a_read_only_console_compares_environments(open_page, read_only, etcd, axe):

@@ -43,6 +43,7 @@ def rejection(name, data, **options):
         ("application.yml", SPRING, {"profile": "prod"}),
         ("app.txt", b"db.size: 1", {"format": "yaml", "dotted_names": "nest"}),
         ("app.yaml", b"db.size: 1", {"dotted_names": "keep"}),
+        ("app.yaml", b"a: ${A}", {"placeholders": "keep"}),
         ("app.json", b"{ }", {}),
         ("app.ini", b"[db]\r\nhost = a\r\n", {}),
     ],
@@ -61,6 +62,7 @@ def test_an_upload_is_parsed_like_the_file_on_disk(tmp_path, name, data, options
         ("app.yaml", b"a: 1\n---\na: 2", "profile", "a has different values in two documents"),
         ("app.yaml", b"db.size: 1", "dotted_names", '"db.size" could be one name with dots'),
         ("app.properties", b"a=1\na.b=2", "dotted_names", "a has a value, and a.b is under it"),
+        ("app.json", b'{"a": "${A}"}', "placeholders", "a has a placeholder"),
         ("app.json", b'{"a": 1,,}', "content", "line 1 column 9"),
         ("app.yaml", b"a: 1\nclosed: off", "content", "line 2 has off"),
         ("app.properties", b"[db]\na=1", "format", "line 1 has a section header"),
@@ -96,7 +98,7 @@ def test_an_env_file_cannot_read_the_environment_of_the_console(monkeypatch):
     assert parse(".env", b"A=${CONSOLE_ONLY:-fallback}")[0] == {"a": "fallback"}
 
 
-@pytest.mark.parametrize("field", ["format", "encoding", "dotted_names", "file"])
+@pytest.mark.parametrize("field", ["format", "encoding", "dotted_names", "placeholders", "file"])
 def test_an_invalid_field_is_named(field):
     with pytest.raises(InvalidArgument, match=f"^{field} must be"):
         Upload.of(Fields({"name": "a.yaml", "file": "", field: "?"}))

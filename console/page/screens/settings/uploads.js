@@ -14,9 +14,9 @@ const ENCODINGS = [
   ['cp1252', 'Windows-1252 / Latin-1'],
   ['cp1251', 'Windows-1251'],
 ];
-const OPTIONS = ['encoding', 'profile', 'dotted_names'];
+const OPTIONS = ['encoding', 'profile', 'dotted_names', 'placeholders'];
 const READABLE = [...FORMATS, ['jsonc', 'JSONC'], ['ini', 'INI']];
-const DEFAULTS = { name: '', file: '', format: 'yaml', encoding: '', profile: '', dotted_names: '' };
+const DEFAULTS = { name: '', file: '', format: 'yaml', encoding: '', profile: '', dotted_names: '', placeholders: '' };
 
 /** The state of an `UploadForm`. `fields` is what the server needs to parse it. */
 export function useUpload() {
@@ -89,9 +89,11 @@ function Options({ upload, invalid }) {
   }, [invalid]);
   const field = (name) => ({ label: t(`manage.option.${name}`), value: upload[name], isInvalid: invalid === name });
   const dots = ['', 'nest', 'keep'].map((each) => [each, t(`manage.dots.${each || 'auto'}`)]);
+  const placeholders = ['', 'keep'].map((each) => [each, t(`manage.placeholders.${each || 'reject'}`)]);
   return html`<details ref=${details}><summary>${t('manage.options')}</summary><div class="manage-row">
     <${TextField} ...${field('profile')} onInput=${(profile) => upload.update({ profile })} />
     <${Select} ...${field('dotted_names')} options=${dots} onChange=${(chosen) => upload.update({ dotted_names: chosen })} />
+    <${Select} ...${field('placeholders')} options=${placeholders} onChange=${(chosen) => upload.update({ placeholders: chosen })} />
     ${
       upload.name &&
       html`<${Select} ...${field('encoding')} options=${[['', 'UTF-8 / UTF-16'], ...ENCODINGS]}

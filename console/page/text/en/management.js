@@ -50,10 +50,13 @@ export default {
   'manage.options': 'Parsing options',
   'manage.option.profile': 'Profiles',
   'manage.option.dotted_names': 'Dotted names',
+  'manage.option.placeholders': 'Placeholders',
   'manage.option.encoding': 'Encoding',
   'manage.dots.auto': 'Automatic',
   'manage.dots.nest': 'Nest',
   'manage.dots.keep': 'Keep as written',
+  'manage.placeholders.reject': 'Reject',
+  'manage.placeholders.keep': 'Keep as text',
   'manage.too-large': (name, size) => `${name} is too large (${size}). The limit is 4,000,000 bytes.`,
   'manage.file-unreadable': (name, why) => `Cannot read ${name}: ${sentence(why)}`,
   'manage.unparsable': (why) => `Cannot parse the settings: ${sentence(why)}`,
@@ -62,6 +65,8 @@ export default {
   'manage.needs-profile': (why) =>
     `Cannot choose the documents to import: ${why}. Under “Profiles”, enter the profiles to activate, or “default” for only the shared settings.`,
   'manage.needs-dotted-names': (why) => `Ambiguous name: ${why}. Under “Dotted names”, select how to read it.`,
+  'manage.needs-placeholders': (why) =>
+    `Incomplete settings: ${why}. Write the value or a secret:// reference, or select “Keep as text” under “Placeholders”.`,
   'manage.no-settings': 'No settings found. To publish an empty release, enter {} as YAML or JSON.',
   'manage.unstorable': (why) => `The settings do not fit in a release: ${sentence(why)}`,
 

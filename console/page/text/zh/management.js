@@ -43,10 +43,13 @@ export default {
   'manage.options': '解析选项',
   'manage.option.profile': 'Profile',
   'manage.option.dotted_names': '带点的名称',
+  'manage.option.placeholders': '占位符',
   'manage.option.encoding': '编码',
   'manage.dots.auto': '自动',
   'manage.dots.nest': '展开为嵌套结构',
   'manage.dots.keep': '保持原样',
+  'manage.placeholders.reject': '拒绝',
+  'manage.placeholders.keep': '保留为文本',
   'manage.too-large': (name, size) => `${name} 过大（${size}），上限为 4,000,000 字节。`,
   'manage.file-unreadable': (name, why) => `无法读取 ${name}：${why}`,
   'manage.unparsable': (why) => `配置解析失败：${why}`,
@@ -55,6 +58,8 @@ export default {
   'manage.needs-profile': (why) =>
     `无法确定要导入哪些文档（${why}）。请在“Profile”中填写要激活的 Profile；填写 default 则只导入公共配置。`,
   'manage.needs-dotted-names': (why) => `名称有歧义（${why}）。请在“带点的名称”中选择解析方式。`,
+  'manage.needs-placeholders': (why) =>
+    `配置中有未替换的占位符（${why}）。请填写实际值或 secret:// 引用，或在“占位符”中选择“保留为文本”。`,
   'manage.no-settings': '没有找到配置项。如需发布空配置，请以 YAML 或 JSON 格式输入 {}。',
   'manage.unstorable': (why) => `配置超出单个版本的限制：${why}`,
 

@@ -54,6 +54,15 @@ def test_defaults_are_read_with_the_model(pinwheel, etcd_client):
         assert settings.current == Settings(closed=False, mode="0644")
 
 
+def test_placeholders_are_published_only_with_a_flag(pinwheel, etcd_client):
+    Path("mail.yaml").write_text('greeting: "Hello ${name}"')
+    publish = ("settings", "publish", "mail", "mail.yaml")
+    assert "pass --keep-placeholders to keep the text" in pinwheel(*publish).err
+    assert pinwheel(*publish, "--keep-placeholders").code == 0
+    assert etcd_client.releases("mail").current().values == {"greeting": "Hello ${name}"}
+    assert pinwheel("settings", "diff", "mail", "1", "mail.yaml").out == "No differences.\n"
+
+
 def test_an_ini_file_is_published_with_its_sections(pinwheel, etcd_client):
     Path("shop.cfg").write_text("[db]\nhost = a\n")
     rejected = pinwheel("settings", "publish", "shop", "shop.cfg", "--format", "properties")

@@ -83,7 +83,7 @@ def test_undefined_env_variable_is_rejected(tmp_path: Path) -> None:
     advice = "set it, give it a default, or use a .yaml file for literal values"
     assert str(caught.value) == f"{file}: {problem}; {advice}"
     (tmp_path / "s.yaml").write_text("a: 'x${NOT_SET_ANYWHERE}'")
-    assert load_settings(tmp_path / "s.yaml") == {"a": "x${NOT_SET_ANYWHERE}"}
+    assert load_settings(tmp_path / "s.yaml", placeholders="keep") == {"a": "x${NOT_SET_ANYWHERE}"}
 
 
 @pytest.mark.parametrize(

@@ -51,7 +51,7 @@ def test_what_a_format_can_hold_round_trips(suffix, folder, data):
     values, file = data.draw(REPRESENTABLE[suffix]), folder / f"a.{suffix}"
     assume(not any(name.startswith("%") for name in values))  # These may be Quarkus profiles.
     assert write_settings(values, file, FileOptions()) == []
-    loaded, warnings = read_settings(file, FileOptions())
+    loaded, warnings = read_settings(file, FileOptions(placeholders="keep"))
     assert exactly(loaded) == exactly(values)
     assert all("placeholders" in each for each in warnings)
 
@@ -67,7 +67,8 @@ def test_nothing_changes_silently(suffix, folder, values):
     except InvalidArgument:
         assert file.read_text() == "before"
     else:
-        loaded = load_settings(file, dotted_names="nest" if suffix == "properties" else None)
+        dots = "nest" if suffix == "properties" else None
+        loaded = load_settings(file, dotted_names=dots, placeholders="keep")
         assert bool(warnings) == (exactly(loaded) != exactly(values))
 
 
