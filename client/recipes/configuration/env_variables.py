@@ -28,9 +28,17 @@ _SPECIAL_IN_BRACES: Final = re.compile(r"""["'\\`]|\$[\w(@*#?!$-]""")
 _ESCAPED_DOLLAR: Final = re.compile(r"(?<!\\)(?:\\\\)*\\\$")
 _MAYBE_JSON: Final = re.compile(r"[{\[][^$]*")
 # Generated keys and password hashes have $ and ( at random, so these two patterns are narrow
-_LIKELY_VARIABLE: Final = re.compile(r"(?<![A-Za-z0-9])\$[A-Z][A-Z0-9_]+\b")
+_LIKELY_VARIABLE: Final = re.compile(
+    r"""
+    \A\$[A-Za-z_]\w*\Z                      # the whole value
+    | (?<![A-Za-z0-9])\$[A-Z][A-Z0-9_]*\b   # an uppercase name at the start of a word
+    | (?<!\$2[abxy]\$\d\d)                  # a longer one anywhere, except as a bcrypt salt
+      \$[A-Z](?:\d*[A-Z_]){3}[A-Z0-9_]*\b
+    """,
+    re.VERBOSE,
+)
 _LIKELY_COMMAND: Final = re.compile(
-    r"\$\([^()\s]*\s|(?<![A-Za-z0-9])\$\((?:[A-Za-z_./]{3,}|\([^()]*\))\)"
+    r"\A`.+`|\$\([^()\s]*\s|(?<![A-Za-z0-9])\$\((?:[A-Za-z_./]{3,}|\([^()]*\))\)"
 )
 
 _FOR_LITERALS: Final = "use a .yaml file for literal values"
@@ -195,8 +203,7 @@ def _check_shell_syntax(value: str, written: str) -> None:
             r"a shell drops the backslash in \$, but python-dotenv keeps it; put a literal "
             r"value in single quotes, or write a backslash as \\ in double quotes"
         )
-    is_in_backticks = len(value) > 2 and value[0] == value[-1] == "`"
-    if is_in_backticks or _LIKELY_COMMAND.search(value):
+    if _LIKELY_COMMAND.search(value):
         raise ValueError(
             "a command in $(...) or backticks is never run; "
             "write its result, or put the value in single quotes"

@@ -32,6 +32,7 @@ def load(value):
         ("${db-host}", "host"),
         *((text, text) for text in ("a$(k2@x!v#9)m", "-$(k2)", "a-$_!x", "$2y$10$EX.o8uLO")),
         *((text, text) for text in ("pa$word", "pa$$word", "$5", "^a$", "$2b$12$KIXk9/x")),
+        *((text, text) for text in ("$2b$12$KIXKA/x.", "$ab3-k$____!", "Pa$W0RD", "a`b`")),
     ],
 )
 def test_a_value_is_expanded(value, result):
@@ -46,6 +47,9 @@ def test_a_value_is_expanded(value, result):
         ("${EMPTY:-${UNSET}}", "${UNSET} is not set"),
         ("'hunter2${HOST}'", "use double quotes to expand it"),
         *((each, "write ${NAME} to expand it") for each in ("hunter2/$UNSET", '"a$lower"')),
+        *((each, "write ${NAME}") for each in ("app:v$VERSION", "host$S3_URL/a", "pg://$U@h")),
+        *((each, "write ${NAME}") for each in ("$db_password", '"$db_password"')),
+        ("`pwd`/hunter2", "is never run"),
         *((each, "unsupported form") for each in ("${HOST%hunter2}", "${A:hunter2}", "${A:-b")),
         ("${HOST:-${A:=hunter2}}", "unsupported form"),
         ('${A:-"hunter2"}', "cannot contain quotes"),
