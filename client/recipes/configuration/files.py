@@ -26,7 +26,7 @@ from .dotted_names import (
 from .file_formats import parse, serialize
 from .file_options import DottedNames, FileOptions, OptionNeeded, Placeholders
 from .placeholders import check_placeholders
-from .profiles import select_documents
+from .profiles import included_profiles, names_in, select_documents
 from .quarkus import unapplied_profiles
 from .release import check_size, stored_form
 from .resolved_secrets import RESOLVED
@@ -74,7 +74,8 @@ def load_settings(
             ``.env.production``.
         profile: The active Spring or Quarkus profiles, as a list or a comma-separated string.
             ``"default"`` selects the shared settings. Required if the file has documents for
-            several profiles, or names such as ``%prod.port``.
+            several profiles, or names such as ``%prod.port``. A profile that the file does not
+            mention is rejected.
         dotted_names: ``"nest"`` reads ``db.pool_size`` as ``pool_size`` inside ``db``, and
             ``"keep"`` reads it as one name. By default, only ``.properties`` files are nested.
         placeholders: ``"keep"`` loads a placeholder such as ``${HOST}`` or ``<%= ... %>`` as text.
@@ -192,6 +193,9 @@ def decode_settings(
         raise ValueError(f"the file must be at most {MAX_FILE_BYTES:,} bytes")
     documents, warnings = _parse(_decode(data, options), file_format, options)
     _check_documents(documents, file_format)
+    if file_format in _SPRING_FORMATS and file is not None:
+        # This comes first, because a profile with a file of its own is not a typo
+        check_profile_files(file, names_in(options.profile) or included_profiles(documents))
     selected, profiles = select_documents([each for each in documents if each], options)
     if file_format in _SPRING_FORMATS:
         if options.profile is None:
@@ -328,8 +332,8 @@ def _with_yaml_values(values: Mapping[Any, Any], options: FileOptions) -> dict[s
     """Give each unquoted scalar its value. Raises ValueError if that is ambiguous."""
     decided, problems = decide_scalars(values, options.model)
     if problems:
-        hint = "; a model (model= or --model) can also decide" if options.model is None else ""
-        raise ValueError("; ".join(_truncated(problems)) + hint)
+        hint = "; a model (the model argument or --model) can also decide"
+        raise ValueError("; ".join(_truncated(problems)) + (hint if options.model is None else ""))
     if problem := same_names(decided):  # Other formats have only string keys.
         raise ValueError(problem)
     return decided

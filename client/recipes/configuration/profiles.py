@@ -15,7 +15,14 @@ from typing import Any, Final
 from .dotted_names import Index, nest, split_name
 from .file_options import FileOptions, OptionNeeded
 from .paths import below
-from .quarkus import BUILT_IN_PROFILES, Override, in_merge_order, profiles_of, split_overrides
+from .quarkus import (
+    BUILT_IN_PROFILES,
+    Override,
+    has_quarkus_settings,
+    in_merge_order,
+    profiles_of,
+    split_overrides,
+)
 
 DEFAULT_PROFILE: Final = "default"
 MAX_EXPRESSION_TOKENS: Final = 200
@@ -87,17 +94,24 @@ def select_documents(
     split = [split_overrides(each.values) for each in parsed]
     prefixes = profiles_of(each for _, overrides in split for each in overrides)
     known = list(dict.fromkeys([*known, *prefixes]))
-    accepted = {*known, DEFAULT_PROFILE, *(BUILT_IN_PROFILES if prefixes else ())}
-    for name in wanted if known else ():
+    is_quarkus = bool(prefixes) or any(map(has_quarkus_settings, documents))
+    accepted = {*known, DEFAULT_PROFILE, *(BUILT_IN_PROFILES if is_quarkus else ())}
+    for name in wanted:
         if name not in accepted and not _group(parsed, name):
-            problem = f"the file has no profile {name!r}, only {', '.join(known)}"
-            raise OptionNeeded("profile", problem, for_shared)
+            others = f", only {', '.join(known)}" if known else ""
+            raise OptionNeeded("profile", f"the file has no profile {name!r}{others}", for_shared)
     active = _with_included(parsed, set(wanted))
     applying = [parts for each, parts in zip(parsed, split, strict=True) if each.applies(active)]
     shared = [values for values, _ in applying]
     overrides = [each for _, found in applying for each in found]
     with_parents = _with_parents(shared, overrides, wanted)
     return [*shared, *in_merge_order(overrides, with_parents)], {*active, *with_parents}
+
+
+def included_profiles(documents: Sequence[Mapping[Any, Any]]) -> set[str]:
+    """Return the profiles that a file activates even if none is selected."""
+    included = _with_included([_Document.of(each) for each in documents], {DEFAULT_PROFILE})
+    return {*included, *_with_parents(documents, (), ())} - {DEFAULT_PROFILE}
 
 
 def matches(expression: str, active: Container[str]) -> bool:

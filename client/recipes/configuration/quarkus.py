@@ -43,6 +43,11 @@ def split_overrides(document: Mapping[Any, Any]) -> tuple[dict[Any, Any], list[O
     ]
 
 
+def has_quarkus_settings(document: Mapping[Any, Any]) -> bool:
+    """Return whether a document configures Quarkus itself, as ``quarkus.http.port`` does."""
+    return any(str(name).partition(".")[0] == "quarkus" for name in document)
+
+
 def profiles_of(overrides: Iterable[Override]) -> list[str]:
     """Return the profiles that the overrides mention."""
     return list(dict.fromkeys(name for each in overrides for name in each.profiles))

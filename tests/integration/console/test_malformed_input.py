@@ -19,7 +19,7 @@ from tests.support.malformed import EXTREME_JSON, as_bytes, each_extreme, mutate
 FILE = b64encode(b'{"keys": [{"key": "sent/a", "value": "1"}]}').decode()
 RESTORE = {"names": ["sent/a"], "at": 1, "known": 2}
 UPLOAD = {"name": "a.json", "file": FILE, "encoding": "cp1252"}
-TYPED = {"text": "a.b: 1", "format": "yaml", "profile": "a", "dotted_names": "nest"}
+TYPED = {"text": "a.b: 1", "format": "yaml", "profile": "default", "dotted_names": "nest"}
 
 
 def unpublished(env, app="sent"):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from etcd_pinwheel import InvalidArgument, load_settings
 from etcd_pinwheel.client.recipes.configuration.file_options import FileOptions, OptionNeeded
 from etcd_pinwheel.client.recipes.configuration.files import decode_settings, encode_settings
 
@@ -85,3 +86,10 @@ def test_a_quoted_part_is_one_name_and_is_saved_as_written(name):
 
 def test_an_unmatched_quote_is_an_ordinary_character():
     assert load('a."b.c=1', None)[0] == {"a": {'"b': {"c": "1"}}}
+
+
+def test_a_quarkus_file_without_overrides_has_the_built_in_profiles(tmp_path):
+    (file := tmp_path / "application.properties").write_text("quarkus.http.port=80")
+    assert load_settings(file, profile="prod") == {"quarkus": {"http": {"port": "80"}}}
+    with pytest.raises(InvalidArgument, match="no profile 'production'"):
+        load_settings(file, profile="production")

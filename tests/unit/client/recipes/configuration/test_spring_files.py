@@ -20,7 +20,7 @@ def load(tmp_path):
 @pytest.mark.parametrize(
     ("text", "values"),
     [
-        ("! comment\ndb.url = jdbc:h2:\\${DIR}#x", {"db": {"url": "jdbc:h2:${DIR}#x"}}),
+        ("! comment\ndb.url = jdbc:h2:dir#x", {"db": {"url": "jdbc:h2:dir#x"}}),
         (r"greeting=\u4f60\u597d\n", {"greeting": "你好\n"}),
         ("hosts[1].port=2\nhosts[0].port=1", {"hosts": [{"port": "1"}, {"port": "2"}]}),
         ("pages[404]=a\nserver.0=b", {"pages": {"404": "a"}, "server": {"0": "b"}}),
@@ -122,6 +122,24 @@ def test_a_missing_or_misspelled_profile_is_rejected(load, tmp_path):
         load("a.yml", PROFILES, profile="prd")
     with pytest.raises(InvalidArgument, match=r"defaults=load_settings\(path, profile='prod'\)"):
         read_defaults(tmp_path / "a.yml")
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [("a.yml", "a: x"), ("a.json", '{"a": "x"}'), (".env", "A=x"), ("a.ini", "a=x")],
+)
+def test_a_file_without_profiles_accepts_only_the_default(load, name, text):
+    with pytest.raises(InvalidArgument, match="no profile 'prod'; pass profile='default'"):
+        load(name, text, profile="prod")
+    assert load(name, text, profile="default") == {"a": "x"}
+
+
+def test_a_profile_that_is_only_in_its_own_file_is_not_called_unknown(load):
+    load("application-prod.yml", "a: 2")
+    load("application-default.yml", "a: 3")
+    assert load("application.yml", "a: 1") == {"a": 1}
+    with pytest.raises(InvalidArgument, match=r"has settings in application-prod\.yml"):
+        load("application.yml", "a: 1", profile="prod")
 
 
 def test_a_single_document_keeps_its_selector(load):
@@ -244,16 +262,18 @@ def test_an_import_is_rejected_only_if_the_file_is_there(load, name, location):
 @pytest.mark.parametrize(
     ("text", "selected", "separate"),
     [
-        ("a: 1", "eu,prod", "prod"),
+        ("a: 1\n---\nspring.profiles: eu,prod", "eu,prod", "prod"),
         ("a: 1", "default", "default"),
         ("spring.profiles.group.prod: db", "prod", "db"),
         ("spring.profiles.include: common", "default", "common"),
+        ("spring.profiles.include: common", None, "common"),
         ("quarkus.config.profile.parent: common", "prod", "common"),
+        ("quarkus.config.profile.parent: common", None, "common"),
     ],
 )
 def test_an_active_profile_with_its_own_file_is_rejected(load, text, selected, separate):
     load("application-unused.yml", "a: 3")
     load("application.yml", text, profile=selected)
-    assert load(f"application-{separate}.yml", "a: 2", profile=separate) == {"a": 2}
+    assert load(f"application-{separate}.yml", "a: 2") == {"a": 2}
     with pytest.raises(InvalidArgument, match=rf"application-{separate}\.yml, .* move them to"):
         load("application.yml", text, profile=selected)

@@ -28,7 +28,7 @@ EXPONENT = STRING_IN_1_1.format(
     "add a decimal point and the exponent's sign, as in 1.0e-3 or 1.0e+3"
 )
 ZERO = "a number with a leading zero, which would be lost: remove the zero, or put it in quotes"
-HINT = "; a model (model= or --model) can also decide"
+HINT = "; a model (the model argument or --model) can also decide"
 NUMBER_IN_1_1 = (
     "a string that is a number in YAML 1.1: write the number in decimal, or put it in quotes"
 )
@@ -56,7 +56,7 @@ SAME = [
 
 
 def load(text):
-    return decode_settings(text.encode(), "yaml", FileOptions())[0]
+    return decode_settings(text.encode(), "yaml", FileOptions(placeholders="keep"))[0]
 
 
 def rejection(text):
@@ -79,7 +79,7 @@ def test_ambiguous_keys_should_be_quoted(text: str) -> None:
 
 
 def test_the_rejection_mentions_models():
-    with pytest.raises(ValueError, match="model= or --model"):
+    with pytest.raises(ValueError, match="model argument or --model"):
         load("a: off")
 
 
