@@ -126,17 +126,21 @@ def _parse_yaml(text: str) -> Any:
     check_depth(document)  # aliases add depth that the parser does not see
     table = document.get("etcd_pinwheel", document) if isinstance(document, dict) else None
     if isinstance(table, dict):
-        with_values([table.get(name) for name in _WITHOUT_SCHEMA], _check_unambiguous)
-    return with_values(document, _scalar_value)
+        with_values([table.get(name) for name in _WITHOUT_SCHEMA], _check_not_false)
+        cluster_id = table.get("cluster_id")
+        # Only a hexadecimal ID is written with a leading zero
+        if isinstance(cluster_id, Scalar) and re.match(r"0[0-9]", cluster_id.text):
+            table["cluster_id"] = cluster_id.text
+    return with_values(document, _value)
 
 
-def _check_unambiguous(scalar: Scalar) -> None:
-    if scalar.is_ambiguous:
+def _value(scalar: Scalar) -> Any:
+    """Return a scalar's meaning in the document's version of YAML, for the schema to check."""
+    # After a %YAML 1.1 directive, only the older meaning of y and n is a boolean
+    return scalar.value_1_1 if scalar.text in ("y", "Y", "n", "N") else scalar.value
+
+
+def _check_not_false(scalar: Scalar) -> None:
+    """Raise ValueError for ``off`` and ``no``, which would be truthy strings."""
+    if scalar.value_1_1 is False and _value(scalar) is not False:
         raise ValueError(scalar.describe_ambiguity())
-
-
-def _scalar_value(scalar: Scalar) -> Any:
-    """Return a value for the schema to check. The rest of the file may be the application's."""
-    # As a number, a cluster ID or a password would lose its zero, and a size might be octal
-    has_leading_zero = re.match(r"0[0-9]", scalar.text) is not None
-    return scalar.text if scalar.is_ambiguous and has_leading_zero else scalar.value

@@ -68,12 +68,15 @@ class _Constructor(SafeConstructor):
             return super().construct_object(node)
         if isinstance(value, str) and isinstance(value_1_1, str):
             return value
-        return Scalar(node.value, node.start_mark.line + 1, value, value_1_1)
+        return Scalar(
+            node.value, node.start_mark.line + 1, node.start_mark.pointer, value, value_1_1
+        )
 
     def _construct_tagged(self, node: ScalarNode) -> Any:
         line = node.start_mark.line + 1
         if str(node.tag) == _INTEGER:  # The tag does not say whether 0644 is octal.
-            scalar = Scalar(node.value, line, *readings(node.value, self.loader.version))
+            meanings = readings(node.value, self.loader.version)
+            scalar = Scalar(node.value, line, node.start_mark.pointer, *meanings)
             if type(scalar.value) is type(scalar.value_1_1) is int:
                 return scalar if scalar.is_ambiguous else scalar.value
         with suppress(ValueError, LookupError, AttributeError):  # These errors show the value.

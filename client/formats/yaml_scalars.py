@@ -107,6 +107,8 @@ class Scalar:
 
     text: str
     line: int
+    offset: int
+    """The position in the file, which all aliases of the scalar share."""
     value: Any
     """The meaning in YAML 1.2, or in the version that the document declares."""
     value_1_1: Any

@@ -2,6 +2,7 @@
 
 The choice comes after profiles are selected and names are nested, when each scalar is at its final
 path. So an alias is decided separately at each use, and a value that does not apply is ignored.
+A use without a type, such as the anchor's own block, takes the meaning that the others agree on.
 """
 
 from annotationlib import Format
@@ -43,18 +44,25 @@ def decide_scalars(
     values: Mapping[Any, Any], model: type[Any] | None
 ) -> tuple[dict[Any, Any], list[str]]:
     """Return settings with a value for each scalar, and a message for each one that has none."""
-    decider = _Decider()
+    decider = _Decider({})
     types = _UNKNOWN if model in (None, Section, dict) else _alternatives(model)
     decided = decider.decide(values, types)
+    if decider.problems and decider.chosen:  # An anchor comes before the uses that decide it.
+        decider = _Decider(decider.chosen)
+        decided = decider.decide(values, types)
     return decided, [message for _, message in sorted(decider.problems)]
 
 
 class _Decider:
     """A walk through settings and, in step with it, through the types of a model."""
 
-    def __init__(self) -> None:
+    def __init__(self, earlier: Mapping[int, Set[Any]]) -> None:
+        self._earlier = earlier
+        """The ``chosen`` of an earlier walk through the same settings."""
         self.problems: set[tuple[int, str]] = set()
         """The line and the message for each scalar that is still ambiguous."""
+        self.chosen: dict[int, set[Any]] = {}
+        """The meanings that types have given to each scalar, by its offset."""
         self._found: dict[tuple[int, str | int], tuple[Any, Types]] = {}
         """The types inside a type, by its ID. Holding the type keeps its ID from being reused."""
 
@@ -96,19 +104,26 @@ class _Decider:
         if _Converted in types and not scalar.is_ambiguous:
             return scalar.value
         if timedelta in types and scalar.text.count(":") == 2:
-            return scalar.text  # In base 60, it is the same duration in seconds.
+            return self._choose(scalar, scalar.text)  # In base 60, it is the same duration.
         meanings = [scalar.value, scalar.value_1_1] if scalar.is_ambiguous else [scalar.value]
         accepted = [each for each in meanings if _accepts(types, each)]
         if not accepted and _accepts(types, scalar.text):
-            return scalar.text  # For example, version 1.10 is not 1.1.
+            return self._choose(scalar, scalar.text)  # For example, version 1.10 is not 1.1.
         if not scalar.is_ambiguous:
             return scalar.value
         is_decided = len(accepted) == 1
         # A time or a pair of ports is more likely to be in the wrong field than to be in base 60
         if is_decided and (isinstance(accepted[0], str) or ":" not in scalar.text):
-            return accepted[0]
+            return self._choose(scalar, accepted[0])
+        elsewhere = self._earlier.get(scalar.offset, frozenset())
+        if len(elsewhere) == 1 and all(kind is Any for kind in types):
+            return next(iter(elsewhere))
         self.problems.add((scalar.line, scalar.describe_ambiguity(is_name=is_name)))
         return scalar.value
+
+    def _choose(self, scalar: Scalar, meaning: Any) -> Any:
+        self.chosen.setdefault(scalar.offset, set()).add(meaning)
+        return meaning
 
     def _inside(self, types: Types, step: str | int) -> Types:
         inner: list[Any] = []

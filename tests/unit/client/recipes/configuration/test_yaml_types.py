@@ -103,6 +103,19 @@ def test_each_use_of_an_anchor_has_its_own_type(load):
     assert values == {"closed": False, "db": {"tls": False, "country": "no"}}
 
 
+def test_a_use_without_a_type_follows_the_other_uses(load):
+    values = load("x-base: &b {tls: off}\ndb: {<<: *b}", Shop)
+    assert values == {"x-base": {"tls": False}, "db": {"tls": False}}
+
+
+@pytest.mark.parametrize(
+    "text", ["{closed: off, other: off}", "{closed: &x no, other: *x, db: {country: *x}}"]
+)
+def test_a_use_without_a_type_needs_one_meaning_of_the_same_scalar(load, text):
+    with pytest.raises(InvalidArgument, match="line 1 has"):
+        load(text, Shop)
+
+
 def test_types_apply_after_profiles_and_nesting(load):
     text = "closed: on\n---\nspring.profiles: prod\ndb.tls: yes\n'%prod': {closed: off}"
     values = load(text, Shop, profile="prod", dotted_names="nest")
@@ -160,14 +173,26 @@ def test_the_configuration_of_the_client_follows_its_schema(tmp_path):
     assert (config.sync_interval, config.timeout) == (None, 10)
     file.write_text("cluster_id: 0123456701234567")
     assert Config.from_toml(file) == Config(cluster_id="0123456701234567")
-    for text in ("metrics: off", "max_receive_bytes: 0644", "timeout: 1:30"):
+    file.write_text("%YAML 1.1\n---\nbatch_reads: y")
+    assert Config.from_toml(file).batch_reads is True
+    for text in ("metrics: off", "timeout: 1:30"):
         file.write_text(text)
         with pytest.raises(ConfigError, match=text.partition(":")[0]):
             Config.from_toml(file)
 
 
+def test_the_numbers_of_the_client_are_decimal(tmp_path):
+    (file := tmp_path / "etcd.yaml").write_text(
+        "max_concurrent_retries: 05\nmax_receive_bytes: 08388608\n"
+        "grpc_options: {grpc.enable_retries: 00, grpc.keepalive_time_ms: 010}"
+    )
+    config = Config.from_toml(file)
+    assert (config.max_concurrent_retries, config.max_receive_bytes) == (5, 8388608)
+    assert config.grpc_options == {"grpc.enable_retries": 0, "grpc.keepalive_time_ms": 10}
+
+
 @pytest.mark.parametrize("table", ["grpc_options", "balancer_options", "balancers"])
-def test_the_options_of_the_client_that_have_no_schema_must_be_unambiguous(tmp_path, table):
+def test_the_options_of_the_client_that_have_no_schema_cannot_be_off(tmp_path, table):
     file = tmp_path / "etcd.yaml"
     for text in (f"{table}:\n  a: off", f"etcd_pinwheel:\n  {table}: {{a: off}}"):
         file.write_text(text)
