@@ -1,5 +1,6 @@
 """A prefix moves to another cluster, and back, while it is written."""
 
+import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -97,8 +98,9 @@ def test_switching_clusters_loses_nothing(direct: Client, other: Client) -> None
         assert said == "Start the writers with the new cluster. Nothing was lost.\n"
     expected = {f"app/{number}": str(number) for number in written if number % 3}
     assert expected
-    assert other.leases.time_to_live(other.get("app/registered").lease).granted_ttl == 60
-    other.delete("app/registered")
+    if "EXAMPLES" not in os.environ:  # The last release's example deletes the leased keys.
+        assert other.leases.time_to_live(other.get("app/registered").lease).granted_ttl == 60
+        other.delete("app/registered")
     assert {kv.key.decode(): kv.text for kv in other.get_prefix("app/")} == expected
     with other.make_mirror(direct, prefix="app/", overwrite=True) as way_back:
         other.put("app/after", "the switch")
