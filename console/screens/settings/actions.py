@@ -194,9 +194,14 @@ async def resize_canary(writer: Writer, fields: Fields) -> ActionResult:
     before = target.canary(number)
     async with target.explaining_refusals(number):
         percent = await target.percent_for(number, count) if count else _percent(fields)
-        change = await target.releases.widen_trial(number, percent=percent, based_on=target.token)
+        change = await target.releases.widen_trial(
+            number, percent=percent, force=bool(fields.number("force", 0)), based_on=target.token
+        )
     message = _selects("settings.did-widen", number, change.reach)
-    return await target.done(message, number, change.token, "widen", percent=str(before.percent))
+    # Undo only restores the limits that were in effect, so it needs no check.
+    return await target.done(
+        message, number, change.token, "widen", percent=str(before.percent), force=1
+    )
 
 
 def _percent(fields: Fields) -> float:

@@ -104,3 +104,14 @@ def test_a_promotion_names_the_canaries_that_it_ends_and_outdates(operator):
     assert operator.act("promote", release=3)["said"][:3] == ["settings.did-promote", 3, [2]]
     assert operator.view()["trials"][0]["overwrites"] == ["size"]
     assert operator.act("promote", release=4)["cannot"][0] == "settings.not-promoted"
+
+
+def test_an_outdated_canary_widens_only_by_force_or_undo(operator):
+    operator.colleague.start_trial({"size": 2})
+    operator.colleague.start_trial({"size": 1, "new": True}, percent=50)
+    operator.colleague.promote(2)
+    assert "cannot" in operator.act("widen", release=3, percent="75")
+    operator.undo(operator.act("widen", release=3, percent="25"))
+    assert operator.colleague.trials()[0].percent == 50
+    operator.act("widen", release=3, percent="75", force=1)
+    assert operator.colleague.trials()[0].percent == 75

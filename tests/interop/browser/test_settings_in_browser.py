@@ -146,7 +146,7 @@ def test_rejected_and_aborted_canaries_are_shown_as_such(open_page, etcd):
     expect(page.get_by_role("heading", level=1)).to_contain_text("rejected by its only instance")
     expect(page.get_by_text("canary, rolled back by ann")).to_be_visible()
     expect(button(page, "Promote canary 3")).to_be_disabled()
-    page.get_by_label("Allow promoting release 3").check()
+    page.get_by_label("Allow rolling out release 3").check()
     button(page, "Promote canary 3").click()
     expect(page.get_by_role("heading", level=1)).to_contain_text("uses release 3.")
 

@@ -54,6 +54,7 @@ function Canary({ canary, view, isFirst, canWrite }) {
   const run = (name, fields = {}) =>
     perform('settings', name, { thing: view.thing, based_on: view.token, release, ...fields });
   const promote = () => run('promote', { force: Number(isForced) });
+  const widen = (limit) => run('widen', { ...limit, force: Number(isForced) });
   return html`<div class="canary" onClickCapture=${ignoreRepeat}>
     ${hasHandle && html`<${Handle} release=${release} from=${canary.count} to=${count} total=${total} sizes=${sizes} set=${setCount} />`}
     <div class="bar wrap">
@@ -69,10 +70,10 @@ function Canary({ canary, view, isFirst, canWrite }) {
         canWrite &&
         !hasHandle &&
         html`<${PercentSteps} release=${release} percent=${percent}
-        choose=${(step) => run('widen', { percent: String(step) })} />`
+        choose=${(step) => widen({ percent: String(step) })} />`
       }
       ${isWidening && html`<button onClick=${() => setCount(canary.count)}>${t('cancel')}</button>`}
-      ${isWidening && count < total && html`<button class="main" onClick=${() => run('widen', { count })}>${t('settings.widen', count)}</button>`}
+      ${isWidening && count < total && html`<button class="main" onClick=${() => widen({ count })}>${t('settings.widen', count)}</button>`}
       ${canWrite && !isWidening && html`<button onClick=${() => run('end')}>${t('settings.roll-back-canary', release)}</button>`}
       ${
         canWrite &&

@@ -204,7 +204,7 @@ export default {
   'settings.roll-back-canary': (n) => `Roll back canary ${n}`,
   'settings.promote': (n) => `Promote canary ${n}`,
   'settings.force': (n, count, paths) =>
-    `Allow promoting release ${n} although ` +
+    `Allow rolling out release ${n} although ` +
     [count && `${instances(count)} rejected it`, paths.length && `it overwrites later changes to ${paths.join(', ')}`]
       .filter(Boolean)
       .join(', and '),

@@ -181,7 +181,7 @@ export default {
   'settings.roll-back-canary': (n) => `回滚灰度 ${n}`,
   'settings.promote': (n) => `全量发布版本 ${n}`,
   'settings.force': (n, count, paths) =>
-    `允许全量发布版本 ${n}，即使` +
+    `允许继续发布版本 ${n}，即使` +
     [count && `有 ${count} 个实例拒绝了它`, paths.length && `它会覆盖 ${paths.join('、')} 的后续修改`]
       .filter(Boolean)
       .join('，且'),
