@@ -100,7 +100,7 @@ def read_defaults(
     if defaults is None or isinstance(defaults, Mapping):
         return defaults or {}
     spell = "defaults=load_settings(path, {}={!r})".format
-    return _load(defaults, FileOptions(placeholders="keep", spell=spell, model=model))
+    return _load(defaults, FileOptions(spell=spell, model=model))
 
 
 def save_settings(
@@ -196,7 +196,8 @@ def decode_settings(
     if file_format in _SPRING_FORMATS and file is not None:
         # This comes first, because a profile with a file of its own is not a typo
         check_profile_files(file, names_in(options.profile) or included_profiles(documents))
-    selected, profiles = select_documents([each for each in documents if each], options)
+    named_for = file.stem.partition("-")[2] if file else ""
+    selected, profiles = select_documents([each for each in documents if each], options, named_for)
     if file_format in _SPRING_FORMATS:
         if options.profile is None:
             warnings = [*unapplied_profiles(documents, options), *warnings]

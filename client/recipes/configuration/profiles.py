@@ -61,11 +61,11 @@ class _Document:
 
 
 def select_documents(
-    documents: Sequence[Mapping[Any, Any]], options: FileOptions
+    documents: Sequence[Mapping[Any, Any]], options: FileOptions, named_for: str = ""
 ) -> tuple[Sequence[Mapping[Any, Any]], set[str]]:
     """Return the documents that apply, without their selectors, and the active profiles.
 
-    Raises ValueError.
+    ``named_for`` is the profile in a file name such as ``application-prod.yml``. Raises ValueError.
     """
     if options.profile is None and len(documents) < 2:
         return documents, set()
@@ -95,7 +95,7 @@ def select_documents(
     prefixes = profiles_of(each for _, overrides in split for each in overrides)
     known = list(dict.fromkeys([*known, *prefixes]))
     is_quarkus = bool(prefixes) or any(map(has_quarkus_settings, documents))
-    accepted = {*known, DEFAULT_PROFILE, *(BUILT_IN_PROFILES if is_quarkus else ())}
+    accepted = {*known, named_for, DEFAULT_PROFILE, *(BUILT_IN_PROFILES if is_quarkus else ())}
     for name in wanted:
         if name not in accepted and not _group(parsed, name):
             others = f", only {', '.join(known)}" if known else ""

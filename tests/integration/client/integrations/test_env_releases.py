@@ -341,3 +341,9 @@ def test_publishing_and_following_a_file(direct, tmp_path):
     with pytest.raises(SettingsError, match="POSTGRES_PORT: Input should be a valid integer"):
         releases.publish({"postgres_port": "x"})
     assert releases.publish(Settings(POSTGRES_PORT=1)).values == {"POSTGRES_PORT": 1}
+
+
+def test_a_reference_inside_json_text_is_rejected(read):
+    model = model_of({"db": (dict[str, str], {})})
+    with pytest.raises(SettingsError, match="db: a secret:// reference inside JSON text"):
+        read(model, {"db": '{"password": "secret://db"}'})

@@ -41,11 +41,12 @@ def test_a_placeholder_is_rejected_unless_it_is_kept(load, name, written, text):
 
 @each_text
 @pytest.mark.parametrize("name", ["a.yml", "a.properties", "a.json", "a.toml"])
-def test_a_saved_file_loads_back_and_serves_as_defaults(tmp_path, name, text):
+def test_a_saved_file_loads_back_only_on_request(tmp_path, name, text):
     values = {"a": text, "b": [f"\\{text}"]}
     save_settings(values, tmp_path / name)
     assert load_settings(tmp_path / name, placeholders="keep") == values
-    assert read_defaults(tmp_path / name) == values
+    with pytest.raises(InvalidArgument, match=r"defaults=load_settings\(path, placeholders='keep'"):
+        read_defaults(tmp_path / name)
 
 
 @each_text

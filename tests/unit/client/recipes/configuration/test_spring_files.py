@@ -277,3 +277,10 @@ def test_an_active_profile_with_its_own_file_is_rejected(load, text, selected, s
     assert load(f"application-{separate}.yml", "a: 2") == {"a": 2}
     with pytest.raises(InvalidArgument, match=rf"application-{separate}\.yml, .* move them to"):
         load("application.yml", text, profile=selected)
+
+
+def test_the_file_of_a_profile_accepts_that_profile(tmp_path):
+    (file := tmp_path / "application-prod.yml").write_text("size: 1")
+    assert load_settings(file, profile="prod") == {"size": 1}
+    with pytest.raises(InvalidArgument, match="no profile 'production'"):
+        load_settings(file, profile="production")
