@@ -16,6 +16,7 @@ Watch caches           mirroring                   mirror, live_view
 Cluster mirrors        mirroring                   mirror_maker, mirror_copy, mirror_stop,
                                                    mirror_ttls, mirror_chain
 Service discovery      discovery                   services, registration, presence
-Dynamic configuration  configuration               settings, releases, release_*
+Dynamic configuration  configuration               settings, settings_callbacks, secret_resolver,
+                                                   releases, release_*
 =====================  ==========================  ================================================
 """

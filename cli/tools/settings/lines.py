@@ -6,13 +6,11 @@ have a ``Masked`` in place of a value.
 
 import json
 from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from typing import Any
 
+from ....client.recipes.configuration.paths import ABSENT
 from ....client.recipes.configuration.redaction import Masked
 from ....client.recipes.configuration.values import all_values, differences
-
-_ABSENT: Final = object()
-"""A missing setting, as opposed to one that is null."""
 
 
 def value_lines(values: Mapping[str, Any]) -> Iterator[str]:
@@ -23,10 +21,10 @@ def value_lines(values: Mapping[str, Any]) -> Iterator[str]:
 
 def difference_lines(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
     """Yield ``path: before -> after`` for each setting that differs."""
-    for each in differences(before, after, _ABSENT):
-        if each.before is _ABSENT:
+    for each in differences(before, after, ABSENT):
+        if each.before is ABSENT:
             yield f"+ {each.path} = {_json(each.after)}"
-        elif each.after is _ABSENT:
+        elif each.after is ABSENT:
             yield f"- {each.path} = {_json(each.before)}"
         else:
             old, new = _secrets(each.before), _secrets(each.after)

@@ -4,14 +4,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from ...errors import CanaryRejected, SettingsError
-from .paths import Steps, path_text
+from .paths import ABSENT, Steps, path_text
 from .reach import Reach
 from .release import Canary, Layer
 from .values import is_same
 
 MAX_NAMED: Final = 5
 """The number of instances or settings that a message names."""
-_ABSENT: Final = object()
 
 
 def overwritten(
@@ -25,11 +24,11 @@ def overwritten(
 
 
 def _conflicts(steps: Steps, base: Any, active: Any, canary: Any) -> Iterator[Steps]:
-    is_new_section = base is _ABSENT and bool(active)
+    is_new_section = base is ABSENT and bool(active)
     earlier = {} if is_new_section else base
     if all(isinstance(each, Mapping) for each in (earlier, active, canary)):
         for name in {**active, **earlier}:
-            inner = (each.get(name, _ABSENT) for each in (earlier, active, canary))
+            inner = (each.get(name, ABSENT) for each in (earlier, active, canary))
             yield from _conflicts((*steps, name), *inner)
     elif not is_same(base, active) and not is_same(active, canary):
         yield steps

@@ -1,9 +1,7 @@
 # Generated from client/aio/recipes/settings.py by client/regenerate.py: edit that file.
 """Dynamic configuration: application settings that track their published releases."""
 
-import math
 from collections.abc import Callable, Collection, Iterable, Mapping
-from functools import partial
 from types import MappingProxyType, TracebackType
 from typing import Any, Final, Literal, Self, TypeAlias
 
@@ -19,12 +17,10 @@ from ...errors import (
 )
 from ...recipes.cache_file import cache_path
 from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
-from ...recipes.configuration.callback_errors import discreet_error
 from ...recipes.configuration.fallback import Fallback
 from ...recipes.configuration.files import read_defaults
 from ...recipes.configuration.model import LiveModel
 from ...recipes.configuration.options import SettingsOptions
-from ...recipes.configuration.paths import ABSENT
 from ...recipes.configuration.release import (
     Layer,
     Pointer,
@@ -37,7 +33,7 @@ from ...recipes.configuration.startup import (
     StartupRule,
     disappeared,
 )
-from ...recipes.configuration.subscription import Subscription, WatchedPath
+from ...recipes.configuration.subscription import WatchedPath
 from ...recipes.configuration.values import (
     DEFAULT_ENV,
     Section,
@@ -47,11 +43,9 @@ from ...recipes.configuration.values import (
     same_names,
 )
 from ...runtime import events
-from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.waiting import (
     call,
-    call_back,
     check_callback,
     run_blocking,
     shielded,
@@ -63,6 +57,7 @@ from .presence import Entries, Presence
 from .release_reader import ReleaseReader
 from .release_search import ReleaseSearch
 from .secret_resolver import SecretResolver
+from .settings_callbacks import SettingsCallbacks
 from .watch_loop import WatchLoop, follow_resets
 
 FIRST_BACKOFF_SECONDS: Final = 0.2
@@ -89,7 +84,6 @@ class LiveSettings[M]:
         self._options = options
         self._reader = ReleaseReader(kv_of(core), options.layers)
         self._own = options.layers[-1]
-        self._subscriptions: list[Subscription] = []
         self._watch_loop = WatchLoop(
             core, self._follow, FIRST_BACKOFF_SECONDS, self._report_problem
         )
@@ -98,8 +92,6 @@ class LiveSettings[M]:
         self._random = environment.new_random()
         self._poll_in_seconds = self._next_poll_seconds()
         """Seconds until the releases are polled even without a watch event."""
-        self._callback_worker: Background | None = None
-        """The worker that runs the callbacks."""
         self._current: M | None = None
         self._seen: Releases | None = None
         """The releases that were last read, valid or not."""
@@ -113,6 +105,9 @@ class LiveSettings[M]:
         """Why the settings may be stale, or an empty string."""
         self._report = Presence(
             core, f"report of {self._own}", REPORT_TTL_SECONDS, self._report_entries
+        )
+        self._callbacks = SettingsCallbacks(
+            self._watch_loop, lambda: self._current, self._report.refresh
         )
 
     @property
@@ -139,8 +134,7 @@ class LiveSettings[M]:
 
         The cause is an outage, an invalid release, or a callback whose latest call failed.
         """
-        failures = (each.failure for each in tuple(self._subscriptions))
-        return "; ".join(filter(None, dict.fromkeys((self._problem, *failures))))
+        return "; ".join(filter(None, dict.fromkeys((self._problem, *self._callbacks.failures))))
 
     def on_change[F: Callable[[Any], object]](self, path: str = "") -> Callable[[F], F]:
         """Register a callback for changes to part of the settings. Use it as a decorator.
@@ -172,10 +166,7 @@ class LiveSettings[M]:
             watched.check(self._current)
 
         def register(function: F) -> F:
-            check_callback("function", function)
-            with self._condition:
-                self._subscriptions.append(Subscription(watched, function, self._current))
-            self._start_callbacks()
+            self._callbacks.add(watched, check_callback("function", function))
             return function
 
         return register
@@ -205,7 +196,7 @@ class LiveSettings[M]:
                     raise InvalidArgument(f"{self!r} is closed")
                 raise WaitTimedOut(f"condition not met within {in_seconds(timeout)} s for {self!r}")
 
-    def _wait_for_change(self, known: M | None, deadline: float = math.inf) -> bool:
+    def _wait_for_change(self, known: M | None, deadline: float) -> bool:
         """Wait until the settings differ from ``known``. Return False on close or timeout."""
         return self._watch_loop.until(lambda: self._current is not known, deadline)
 
@@ -236,10 +227,7 @@ class LiveSettings[M]:
             self._begin()
             if self._watch_loop.is_over:
                 raise InvalidArgument(f"{self!r} was closed while opening")
-            for subscription in self._subscriptions:
-                subscription.path.check(self._current)
-                subscription.known = self._current
-            self._start_callbacks()
+            self._callbacks.open()
             self._watch_loop.start(self._watch_loop.run)
         except BaseException:
             self._watch_loop.end()
@@ -473,44 +461,6 @@ class LiveSettings[M]:
     def _next_poll_seconds(self) -> float:
         """Return the next polling interval, jittered so that instances do not poll together."""
         return self._options.check_interval_seconds * self._random.uniform(0.5, 1.5)
-
-    def _start_callbacks(self) -> None:
-        """Start the callback worker, if there are callbacks and the settings are open."""
-        with self._condition:
-            if self._subscriptions and self._source is not None and self._callback_worker is None:
-                self._callback_worker = self._watch_loop.start(
-                    partial(self._run_callbacks, self._subscriptions[0].known)
-                )
-
-    def _run_callbacks(self, known: M | None) -> None:
-        """Run each callback whenever the value at its path changes."""
-        while True:
-            self._wait_for_change(known)
-            if self._watch_loop.is_over:
-                return
-            with self._condition:  # A callback that is added later already knows newer settings.
-                known, subscriptions = self._current, tuple(self._subscriptions)
-            for subscription in subscriptions:
-                call_back(partial(self._notify, subscription), known)
-
-    def _notify(self, subscription: Subscription, settings: M | None) -> None:
-        earlier_failure, earlier_settings = subscription.failure, subscription.known
-        try:
-            if (value := subscription.change_in(settings)) is not ABSENT:
-                call(subscription.function, value)
-                subscription.failure = ""
-        except BaseException as error:
-            if not self._watch_loop.is_over:  # Closing cancels a callback.
-                subscription.record_failure(error)
-            replacement = discreet_error(error, subscription.failure, earlier_settings, settings)
-            if replacement is None:
-                raise
-        else:
-            return
-        finally:
-            if subscription.failure != earlier_failure:
-                self._report.refresh()
-        raise replacement  # Outside the handler, so that the original is not even the context.
 
     def _watch_pointers(self, revision: int) -> None:
         loop = self._watch_loop
