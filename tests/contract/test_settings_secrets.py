@@ -146,3 +146,9 @@ def test_a_generated_comment_and_another_applications_setting_are_accepted(etcd)
         etcd.releases("other").publish({"port": 5432})
         with pytest.raises(InvalidArgument, match="port holds a resolved secret"):
             releases.publish({"port": 5432})
+
+
+def test_a_reference_inside_json_text_is_not_published(etcd):
+    with pytest.raises(SettingsError, match=r"dbs\[0\]: a secret:// reference inside JSON text"):
+        etcd.releases("shop").publish({"dbs": ['{"password": "secret://db"}']})
+    assert etcd.releases("shop").history() == ()

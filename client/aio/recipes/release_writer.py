@@ -20,7 +20,7 @@ from ...recipes.configuration.release import (
 )
 from ...recipes.configuration.release_state import BasedOn, Head
 from ...recipes.configuration.resolved_secrets import RESOLVED
-from ...recipes.configuration.values import DEFAULT_ENV, merged
+from ...recipes.configuration.values import DEFAULT_ENV, check_no_embedded_reference, merged
 from ...runtime import events
 from ..recipe_core import AsyncRecipeCore, kv_of
 from .release_history import AsyncReleaseHistory
@@ -121,6 +121,8 @@ class AsyncReleaseWriter(AsyncReleaseHistory):
         # A rollback or copy writes nothing that etcd does not hold already.
         if is_new and RESOLVED.is_in(stored, self._layer.app):
             RESOLVED.check_absent(stored, self._layer.app, published=(await self.state()).values)
+        if is_new:
+            check_no_embedded_reference(stored)
         if is_instance:
             await self._check_references_kept(values)
         await self._check_values(stored, is_new=is_new)

@@ -26,7 +26,7 @@ from ..mirroring.decoding import adapter
 from .env_file import NESTED
 from .field_names import aliases, input_names, member, respelled, union_members
 from .paths import Steps
-from .values import SECRET, is_reference, merged, references
+from .values import check_no_embedded_reference, is_reference, merged
 
 _NOT_TEXT: Final = (bool, float, int)
 _CONSTRUCTOR_OPTIONS: Final = frozenset(
@@ -40,10 +40,9 @@ require("pydantic-settings", DotEnvSettingsSource, "_extract_field_info", "_fiel
 
 def model_input(model: type[BaseSettings], values: Mapping[str, Any]) -> dict[str, Any]:
     """Return settings under the names and in the form that a model reads. Raises SettingsError."""
+    check_no_embedded_reference(values)  # pydantic-settings would decode it, and keep it
     try:
         return _Variables(model).convert(values)
-    except SettingsError:
-        raise
     except ValueError as error:  # pydantic-settings names the field. The cause holds the value.
         raise SettingsError(f"{error}: the value must be JSON") from None
 
@@ -96,8 +95,6 @@ class _Variables(DotEnvSettingsSource):
             for name, field in self._fields.items()
             for key, variable, _ in self._extract_field_info(field, name)
         ]
-        self._unresolved: list[str] = []
-        """The fields whose JSON text has a secret reference, which no resolver has seen."""
         self._maybe_native: set[str] = set()
         """The strings in sections that may equally come from a YAML or JSON file."""
 
@@ -129,11 +126,6 @@ class _Variables(DotEnvSettingsSource):
             variables, self.case_sensitive, self.env_ignore_empty, self.env_parse_none_str
         )
         converted = merged([before, self(), typed, after])
-        if self._unresolved:
-            raise SettingsError(
-                f"{self._unresolved[0]}: a {SECRET} reference inside JSON text is not resolved; "
-                f"give it a setting of its own, as in DB__PASSWORD={SECRET}db"
-            )
         self._warn_of_ignored([name for name in unprefixed if name not in converted])
         return converted
 
@@ -146,8 +138,6 @@ class _Variables(DotEnvSettingsSource):
             if has_field and not self._field_is_complex(field)[0] and not is_reference(value):
                 raise  # An AliasPath would find nothing in the text, and use the default.
             return value
-        if isinstance(decoded, list | dict) and any(True for _ in references(decoded)):
-            self._unresolved.append(field_name)
         if not has_field:
             is_text = value in self._maybe_native and not isinstance(decoded, list | dict)
         else:  # A number is invalid for a field such as ``str | list[str]``, but its text is valid.

@@ -37,11 +37,11 @@ _HOST: Final = rf"(?:{_WORD}|(?:[a-z0-9-]++\.)++(?:[a-z]{{2,12}}|[0-9]{{1,3}}))(
 _ORDINARY: Final = re.compile(
     rf"{_WEAK.pattern}|{_WORD}(?:[-_ ]{_PART}){{1,2}}"
     rf"|(?:[a-z.-]+@)?{_HOST}|[a-z]+://{_HOST}(?:/{_PART})*"
-    r"|(?:/[a-z0-9_-]+)+\.[a-z]{2,5}"
+    r"|(?:/[a-z][a-z0-9_.-]{0,24}){2,}"
 )
 """A weak text, a few words such as ``billing_app`` or ``eu-west-1``, an address or a path."""
 _PUBLIC_PART: Final = re.compile(
-    r"(?i).*(?:user|name|host|database|region|engine|project_?id|identifier|email)"
+    r"(?i).*(?:user|name|host|database|region|engine|project_?id|identifier|email)|ca"
 )
 """The name of a part that says where a credential applies, such as ``dbname``."""
 _TOKEN: Final = re.compile(r"[A-Za-z0-9]+")

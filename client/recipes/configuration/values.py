@@ -190,6 +190,16 @@ def is_reference(value: Any) -> bool:
     return isinstance(value, str) and value.startswith(SECRET)
 
 
+def check_no_embedded_reference(values: Mapping[str, Any]) -> None:
+    """Raise SettingsError for a reference inside JSON text, where no reader would resolve it."""
+    for path, value in all_values(values):
+        if isinstance(value, str) and f'"{SECRET}' in value:
+            raise SettingsError(
+                f"{path}: a {SECRET} reference inside JSON text is not resolved; "
+                f"give it a setting of its own, as in DB__PASSWORD={SECRET}db"
+            )
+
+
 def references(value: Any) -> Iterator[str]:
     """Yield the name of every secret referenced in a value."""
     if is_reference(value):

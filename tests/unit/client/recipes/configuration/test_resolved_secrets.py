@@ -215,7 +215,7 @@ def test_a_token_under_a_neutral_name_is_found_anywhere(token):
 
 
 @pytest.mark.parametrize(
-    "text", ["https://api.example.com/v1", "redis://cache:6379/0", "acme-s3-logs"]
+    "text", ["https://api.example.com/v1", "redis://cache:6379/0", "acme-s3-logs", "/etc/ssl/certs"]
 )
 def test_a_plain_address_or_name_may_occur_elsewhere(text):
     load(Section, {"target": REFERENCE}, text)
