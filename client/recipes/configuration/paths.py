@@ -21,7 +21,6 @@ type Steps = tuple[str | int, ...]
 ABSENT: Final = object()
 """A missing setting, as opposed to one that is null."""
 
-_PLAIN_NAME: Final = re.compile(r'[^."\[]+')
 _POSITION: Final = re.compile(r"[0-9]{1,9}")
 _STEP: Final = re.compile(r'\.([^."\[]+)|\.("(?:[^"\\]|\\.)*")|\[([0-9]{1,9})\]')
 
@@ -29,7 +28,7 @@ _STEP: Final = re.compile(r'\.([^."\[]+)|\.("(?:[^"\\]|\\.)*")|\[([0-9]{1,9})\]'
 def below(path: str, name: Any) -> str:
     """Append a name to a path."""
     text = str(name)
-    if not _PLAIN_NAME.fullmatch(text):
+    if not text or "." in text or '"' in text or "[" in text:
         text = json.dumps(text, ensure_ascii=False)
     return f"{path}.{text}" if path else text
 

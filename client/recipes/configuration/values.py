@@ -7,7 +7,7 @@ lazy import json
 
 from ...errors import SettingsError
 from ...timestamps import as_text
-lazy from .paths import below, parse_path, value_at
+lazy from .paths import below
 
 DEFAULT_ENV: Final = "default"
 """The environment whose settings all others inherit."""
@@ -116,11 +116,13 @@ def is_same(one: Any, other: Any) -> bool:
     """Return whether two values are equal in JSON, where 1 and true differ."""
     if one != other:
         return False
+    if isinstance(one, str | int | float):
+        return isinstance(one, bool) is isinstance(other, bool)
     if isinstance(one, Mapping):
         return all(map(is_same, one.values(), map(other.get, one), strict=True))
     if isinstance(one, list | tuple):
         return all(map(is_same, one, other, strict=True))
-    return isinstance(one, bool) is isinstance(other, bool)
+    return True
 
 
 def _leaves(values: Mapping[str, Any], path: str = "") -> Iterator[tuple[str, Any]]:
@@ -174,15 +176,20 @@ def path_with_two_values(values: Mapping[str, Any]) -> str:
     return ""
 
 
-def check_switches(overridden: Mapping[str, Any], values: Mapping[str, Any]) -> None:
+def check_switches(
+    overridden: Mapping[str, Any], values: Mapping[str, Any], path: str = ""
+) -> None:
     """Raise SettingsError if a text such as "off", which is true in Python, replaces a boolean."""
-    for path, earlier in _leaves(overridden):
-        value = value_at(values, parse_path(path)) if isinstance(earlier, bool) else None
-        if isinstance(value, str) and value.strip().lower() in ("false", "off", "no", "0"):
-            raise SettingsError(
-                f"{path}: is the string {value!r}, which counts as true; "
-                "publish a boolean, or pass a model that converts it"
-            )
+    for name, earlier in overridden.items():
+        value = values.get(name)
+        if isinstance(value, str):
+            if isinstance(earlier, bool) and value.strip().lower() in ("false", "off", "no", "0"):
+                raise SettingsError(
+                    f"{below(path, name)}: is the string {value!r}, which counts as true; "
+                    "publish a boolean, or pass a model that converts it"
+                )
+        elif value is not earlier and isinstance(value, Mapping) and isinstance(earlier, Mapping):
+            check_switches(earlier, value, below(path, name))
 
 
 def is_reference(value: Any) -> bool:
