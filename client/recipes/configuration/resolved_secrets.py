@@ -37,7 +37,7 @@ _HOST: Final = rf"(?:{_WORD}|(?:[a-z0-9-]++\.)++(?:[a-z]{{2,12}}|[0-9]{{1,3}}))(
 _ORDINARY: Final = re.compile(
     rf"{_WEAK.pattern}|{_WORD}(?:[-_ ]{_PART}){{1,2}}"
     rf"|(?:[a-z.-]+@)?{_HOST}|[a-z]+://{_HOST}(?:/{_PART})*"
-    r"|(?:/[a-z][a-z0-9_.-]{0,24}){2,}"
+    rf"|(?:/[a-z0-9_-]+)+\.[a-z]{{2,5}}|(?:/{_PART}(?:[-_.]{_PART})*){{2,}}"
 )
 """A weak text, a few words such as ``billing_app`` or ``eu-west-1``, an address or a path."""
 _PUBLIC_PART: Final = re.compile(

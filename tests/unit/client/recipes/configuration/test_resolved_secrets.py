@@ -207,7 +207,13 @@ def test_a_cycle_ends_the_search():
 
 
 @pytest.mark.parametrize(
-    "token", ["q8Zr2LmX0pT4vB7nK1sD9", "pk.a8f3k2j9d0s7.f4d3s2a1q1", "correct-horse-battery-staple"]
+    "token",
+    [
+        "q8Zr2LmX0pT4vB7nK1sD9",
+        "pk.a8f3k2j9d0s7.f4d3s2a1q1",
+        "correct-horse-battery-staple",
+        "/hook/f3a9c1d27be0",
+    ],
 )
 def test_a_token_under_a_neutral_name_is_found_anywhere(token):
     load(Section, {"vendors": REFERENCE}, {"stripe": token})
@@ -215,7 +221,14 @@ def test_a_token_under_a_neutral_name_is_found_anywhere(token):
 
 
 @pytest.mark.parametrize(
-    "text", ["https://api.example.com/v1", "redis://cache:6379/0", "acme-s3-logs", "/etc/ssl/certs"]
+    "text",
+    [
+        "https://api.example.com/v1",
+        "redis://cache:6379/0",
+        "acme-s3-logs",
+        "/etc/ssl/certs",
+        "/etc/postgresql/16/main/root.crt",
+    ],
 )
 def test_a_plain_address_or_name_may_occur_elsewhere(text):
     load(Section, {"target": REFERENCE}, text)
