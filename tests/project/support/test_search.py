@@ -96,7 +96,7 @@ def test_an_overload_breaks_no_rule(seed, variant):
 @pytest.mark.slow
 def test_repeated_logins_are_detected():
     with BUGS["a_slow_login_counts_as_stuck"].planted():
-        record = run(draw(5000116), faults_only=True)
+        record = run(draw(5000004), faults_only=True)
     assert "load.logins" in {each.rule for each in check(record, ["load"])}
 
 
