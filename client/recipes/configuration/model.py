@@ -3,7 +3,6 @@
 Error messages never include resolved secrets. ``validation_errors`` has the rule.
 """
 
-import sys
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, TypeAlias, cast, get_origin
 
@@ -12,6 +11,7 @@ lazy from pydantic import TypeAdapter
 from ...errors import InvalidArgument, SettingsError
 from ..mirroring.decoding import adapter, is_typed_dict
 from .dotted_names import name_with_dots
+from .model_paths import is_base_settings
 from .paths import path_text
 from .resolved_secrets import RESOLVED
 from .validation_errors import problems, problems_with_secrets, summary
@@ -32,8 +32,7 @@ _DOTTED_NAME_ADVICE: Final = (
 
 def model_adapter(model: type[Any]) -> TypeAdapter[Any] | SettingsAdapter:
     """Return a pydantic TypeAdapter that validates stored settings. Raises InvalidArgument."""
-    library = sys.modules.get("pydantic_settings")  # Only its models need it to be installed.
-    if library is not None and library.BaseSettings in getattr(model, "__mro__", ()):
+    if is_base_settings(model):
         return SettingsAdapter(model)
     return cast("TypeAdapter[Any]", adapter(model))
 

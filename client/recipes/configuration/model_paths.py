@@ -34,7 +34,7 @@ def routes(model: Any, steps: Steps) -> list[Route]:
     if model in (Section, dict):  # This needs no pydantic.
         return [Route(steps, Any)]
     found = list(_routes(model, steps))
-    if not found and _reads_variables(model):
+    if not found and is_base_settings(model):
         found = list(_routes(model, input_steps(model, steps)))
     return found
 
@@ -44,8 +44,9 @@ def types_at(model: Any, steps: Steps) -> list[Any]:
     return [route.kind for route in routes(model, steps)]
 
 
-def _reads_variables(model: Any) -> bool:
-    library = sys.modules.get("pydantic_settings")
+def is_base_settings(model: Any) -> bool:
+    """Return whether a model is a pydantic-settings class."""
+    library = sys.modules.get("pydantic_settings")  # Only its models need it to be installed.
     return library is not None and library.BaseSettings in getattr(model, "__mro__", ())
 
 

@@ -17,7 +17,6 @@ from typing import (
     Any,
     Final,
     Literal,
-    NewType,
     TypeAlias,
     TypeAliasType,
     get_args,
@@ -171,10 +170,6 @@ def _is_converted(kind: Any, field: str | int) -> bool:
 
 def _alternatives(annotation: Any) -> list[Any]:
     """Return the members of a union, without the aliases and wrappers around them."""
-    if isinstance(annotation, TypeAliasType):
-        return _alternatives(annotation.__value__)
-    if isinstance(annotation, NewType):
-        return _alternatives(annotation.__supertype__)
     members = types_at(annotation, ())
     if members == [annotation] or members == [Any]:
         return members
