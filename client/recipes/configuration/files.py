@@ -194,7 +194,7 @@ def decode_settings(
     documents, warnings = _parse(_decode(data, options), file_format, options)
     _check_documents(documents, file_format)
     if file_format in _SPRING_FORMATS and file is not None:
-        # This comes first, because a profile with a file of its own is not a typo
+        # This comes first, because a profile with a separate file is not a typo
         check_profile_files(file, names_in(options.profile) or included_profiles(documents))
     named_for = file.stem.partition("-")[2] if file else ""
     selected, profiles = select_documents([each for each in documents if each], options, named_for)

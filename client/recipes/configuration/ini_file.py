@@ -85,7 +85,7 @@ def read_ini(text: str) -> dict[str, Any]:
     sections = _parse(text)
     expansion = Expansion("defaults")
     top_level = sections.pop(configparser.UNNAMED_SECTION, {})
-    # [DEFAULT] is a section of its own only if no other section inherits its settings
+    # [DEFAULT] is a separate section only if no other section inherits its settings
     defaults = sections.pop(_DEFAULTS, {}) if len(sections) > 1 else {}
     values: dict[str, Any] = _values({}, top_level, expansion)
     for header, options in sections.items():

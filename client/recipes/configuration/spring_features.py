@@ -27,7 +27,7 @@ def check_imports(file: Path, documents: Iterable[Mapping[Any, Any]]) -> None:
 
 
 def check_profile_files(file: Path, profiles: Iterable[str]) -> None:
-    """Raise ValueError if an active profile has a file of its own, as in application-prod.yml."""
+    """Raise ValueError if an active profile has a separate file, as in application-prod.yml."""
     for profile in sorted(profiles):
         for name in (f"{file.stem}-{profile}{suffix}" for suffix in _SUFFIXES):
             if (file.parent / name).is_file():

@@ -203,7 +203,7 @@ def check_no_embedded_reference(values: Mapping[str, Any]) -> None:
         if isinstance(value, str) and f'"{SECRET}' in value:
             raise SettingsError(
                 f"{path}: a {SECRET} reference inside JSON text is not resolved; "
-                f"give it a setting of its own, as in DB__PASSWORD={SECRET}db"
+                f"make it a separate setting, as in DB__PASSWORD={SECRET}db"
             )
 
 
