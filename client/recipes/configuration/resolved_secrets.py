@@ -33,11 +33,12 @@ _WORD: Final = r"[A-Za-z][a-z]{0,11}"
 _WEAK: Final = re.compile(rf"(?s).{{,{HEAD_LENGTH - 1}}}|{_WORD}")
 """A very short text, or one word such as ``postgres``."""
 _PART: Final = rf"(?:{_WORD}|[a-z]{{0,2}}[0-9]{{1,2}})"
+_PATH_WORD: Final = r"(?:[A-Za-z][a-z]{0,15}[0-9]{0,2}|[0-9]{1,2}|k8s)"
 _HOST: Final = rf"(?:{_WORD}|(?:[a-z0-9-]++\.)++(?:[a-z]{{2,12}}|[0-9]{{1,3}}))(?::[0-9]+)?"
 _ORDINARY: Final = re.compile(
     rf"{_WEAK.pattern}|{_WORD}(?:[-_ ]{_PART}){{1,2}}"
     rf"|(?:[a-z.-]+@)?{_HOST}|[a-z]+://{_HOST}(?:/{_PART})*"
-    rf"|(?:/[a-z0-9_-]+)+\.[a-z]{{2,5}}|(?:/{_PART}(?:[-_.]{_PART})*){{2,}}"
+    rf"|(?:/\.?{_PATH_WORD}(?:[-_.]{_PATH_WORD})*)+"
 )
 """A weak text, a few words such as ``billing_app`` or ``eu-west-1``, an address or a path."""
 _PUBLIC_PART: Final = re.compile(

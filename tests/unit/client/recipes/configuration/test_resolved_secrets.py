@@ -213,6 +213,7 @@ def test_a_cycle_ends_the_search():
         "pk.a8f3k2j9d0s7.f4d3s2a1q1",
         "correct-horse-battery-staple",
         "/hook/f3a9c1d27be0",
+        "/feeds/3f2b8c1e-9d4a-4e7b.xml",
     ],
 )
 def test_a_token_under_a_neutral_name_is_found_anywhere(token):
@@ -227,6 +228,7 @@ def test_a_token_under_a_neutral_name_is_found_anywhere(token):
         "redis://cache:6379/0",
         "acme-s3-logs",
         "/etc/ssl/certs",
+        "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt",
         "/etc/postgresql/16/main/root.crt",
     ],
 )
