@@ -42,6 +42,17 @@ class SimulatedLoadBalancer(SimulatedHost):
         super().kill()
         self.call(self._listen)
 
+    def forward_next_to(self, member: SimulatedMember) -> None:
+        """Choose the member that gets the next connection, if all members are healthy.
+
+        Args:
+            member: One of ``backends``. The others follow in their order.
+
+        Raises:
+            ValueError: The member is not a backend.
+        """
+        self._turn = self.backends.index(member) - 1
+
     def _listen(self) -> None:
         TcpServer(self._process.listen((self.address, CLIENT_PORT)), self._accept)
         if self._health_check_seconds is not None:

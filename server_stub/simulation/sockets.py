@@ -12,7 +12,7 @@ from typing import Final, TypeAlias
 
 from ...base.ordered_set import OrderedSet
 from .loop import Process
-from .network import LOOPBACK, SEND_BUFFER_BYTES, Network, Pipe
+from .network import LOOPBACK, SEND_BUFFER_BYTES, Link, Network, Pipe
 
 Address: TypeAlias = tuple[str, int]
 _EPHEMERAL_PORTS: Final = range(32768, 61000)
@@ -48,6 +48,14 @@ class Tcp:
                 one, other = each.local[0], each.remote[0]
                 if matches(one, other) or matches(other, one):
                     each.on_reset()
+
+    def drop(self, address: str) -> None:
+        """Move both directions of a host's established connections to a link that never heals."""
+        nowhere = Link(self.network, "nowhere")
+        nowhere.cuts["dropped"] = False
+        for each in self.sockets:
+            if isinstance(each, StreamSocket) and each._peer and each.local[0] == address:
+                each.outgoing.link = each._peer.outgoing.link = nowhere
 
 
 class Socket:

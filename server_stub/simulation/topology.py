@@ -250,6 +250,18 @@ class Topology:
         self._record(f"reset {one.name} <-> {other.name if other else 'all'}")
         self._loop.tcp.reset(lambda a, b: a == one.address and (not other or b == other.address))
 
+    def drop_connections(self, host: SimulatedHost) -> None:
+        """Silently drop a host's open connections, as a NAT gateway may. New connections work.
+
+        Neither end is told, and no data passes again. ``heal`` does not restore them.
+
+        Args:
+            host: The host whose connections are dropped.
+        """
+        _check_hosts(host)
+        self._record(f"drop {host.name} <-> all")
+        self._loop.tcp.drop(host.address)
+
     def bytes_sent(self, sender: SimulatedHost, receiver: SimulatedHost) -> int:
         """Count the traffic from one host to another.
 
