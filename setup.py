@@ -22,6 +22,7 @@ SOURCE_DIRECTORIES = (
     "benchmarks/failover",
     "benchmarks/loadgen",
     "benchmarks/reporting",
+    "benchmarks/scoreboard",
     "cli",
     "client",
     "compat",

@@ -44,7 +44,7 @@ def run_simulated(
         return await Measurement(SimulatedTestbed(scenario, cluster), repeat).measure(clients)
 
     size, capacity = scenario.cluster.members, _capacity(scenario)
-    with _quiet_and_seeded(seed):
+    with quiet_and_seeded(seed):
         return simulate(
             measure, seed=seed, size=size, capacity=capacity, deadline_seconds=DEADLINE_SECONDS
         )
@@ -59,7 +59,7 @@ def _capacity(scenario: Scenario) -> Capacity | None:
 
 
 @contextmanager
-def _quiet_and_seeded(seed: int) -> Iterator[None]:
+def quiet_and_seeded(seed: int) -> Iterator[None]:
     """Keep the members' logs out of the report, and seed ``random`` for custom policies."""
     with ExitStack() as stack:
         stack.callback(logging.disable, logging.root.manager.disable)

@@ -1,5 +1,7 @@
 """``pinwheel bench``: benchmarks that start their own local clusters."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -129,35 +131,122 @@ def failover(config: str | None, output: Path | None, print_scenario: bool, **op
       partition-serializable, zones, zones-far-leader, lag-idle,
       hang-load-balancer, slow-disk, move-leader, quorum-loss, random
     """
-    context = click.get_current_context()
-    typed = typed_connection_flags(context)
-    if ignored := sorted(typed - {"config"}):
-        flag = f"--{ignored[0].replace('_', '-')}"
-        raise BadArguments(f"{flag} does not apply: the benchmark starts its own clusters")
-    try:
+    config = _client_config(config)
+    with _bench_extra():
         from ...benchmarks.failover.benchmark import Benchmark
         from ...benchmarks.failover.clients import selected_policy
         from ...benchmarks.failover.plan import make_plan
         from ...benchmarks.failover.schema import OPTIONS
         from ...server_stub import process  # noqa: F401 - fails here, not in each member
-    except ModuleNotFoundError as missing:
-        package = (missing.name or "").partition(".")[0]
-        raise Failure(f"the benchmark requires {package}: {install('bench')}") from missing
-    if config is None and "config" in typed:  # before the command, as in other commands
-        config = context.ensure_object(dict)["config"]
     for name in (*options["balancers"], config and selected_policy(config)):
         allow_local_import(name)
     overrides = {key: options.pop(key) for key in OPTIONS}
     for key in ("tls", "auth"):  # only an explicit --tls=false overrides the scenario
         overrides[key] = False if is_set_to_false(key) else overrides[key] or None
-    try:
+    with _policy_traceback():
         plan = make_plan(config=config, options=overrides, **options)
-    except ConfigError as error:
-        for line in "".join(getattr(error, "__notes__", ())).splitlines():  # a policy's traceback
-            stderr.notice(line)
-        raise
     if print_scenario:
         click.echo(plan.as_scenario_file(), nl=False)
         return 0
     with interrupt_on_shutdown():
         return Benchmark(plan, output).run()
+
+
+@bench.command(cls=LocalVerb, short_help="Score a policy against round robin in simulated faults.")
+@click.option(
+    "--balancer",
+    metavar="NAME",
+    help="Policy to test, as a name or module:attribute.  [default: the configured one]",
+)
+@click.option(
+    "--config",
+    type=FILE,
+    metavar="FILE",
+    help="Test the client settings in this TOML, YAML or JSON file.",
+)
+@click.option(
+    "--only",
+    multiple=True,
+    metavar="TEXT",
+    help="Run this group, or the cells whose name contains the text. Repeatable.",
+)
+@click.option("--seed", default=1, metavar="SEED", show_default=True, help="The first seed.")
+@click.option(
+    "--seeds", default=1, metavar="COUNT", show_default=True, help="Seeds to add up for each cell."
+)
+@click.option("--jobs", default=1, metavar="COUNT", show_default=True, help="Processes to use.")
+@click.option("--no-baseline", is_flag=True, help="Skip round robin, which halves the run time.")
+@click.option(
+    "--json",
+    "json_file",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Write all results to this file.",
+)
+@click.option(
+    "--compare",
+    multiple=True,
+    type=FILE,
+    metavar="FILE",
+    help="Print only what differs from this --json file. Pass two to compare them without a run.",
+)
+@click.option("--list", "lists_cells", is_flag=True, help="List the cells, and exit.")
+def scoreboard(config: str | None, balancer: str | None, **options: Any) -> int:
+    """Score a policy or your settings against round robin in simulated faults.
+
+    Each cell is a fault, a load and a timeout. The tested client and a baseline, round_robin
+    without pings, make the same calls in virtual time. A cell is lost if the tested client fails
+    over 3 percentage points more calls than the baseline, or loses more leases or events.
+
+    The exit code is 1 if a cell was lost or could not be measured. All cells take a few minutes of
+    CPU time per seed.
+
+    \b
+    Groups:
+      degraded, overload, failover, watches, leases, nat, zones, learners,
+      values, proxies, passwords, fleets, idle
+    """
+    config = _client_config(config)
+    with _bench_extra():
+        from ...benchmarks.failover.clients import selected_policy
+        from ...benchmarks.scoreboard.command import run_command, tested_settings
+        from ...server_stub import process  # noqa: F401 - fails here, not in each cell
+    allow_local_import(balancer)
+    allow_local_import(config and selected_policy(config))
+    with _policy_traceback():
+        settings = tested_settings(config, balancer)
+    with interrupt_on_shutdown():
+        return run_command(settings, **options)
+
+
+def _client_config(config: str | None) -> str | None:
+    """Return the file of ``--config``, and reject the other connection flags."""
+    context = click.get_current_context()
+    typed = typed_connection_flags(context)
+    if ignored := sorted(typed - {"config"}):
+        flag = f"--{ignored[0].replace('_', '-')}"
+        raise BadArguments(f"{flag} does not apply: the benchmark starts its own clusters")
+    if config is None and "config" in typed:  # before the command, as in other commands
+        config = context.ensure_object(dict)["config"]
+    return config
+
+
+@contextmanager
+def _bench_extra() -> Iterator[None]:
+    """Report a failed import as a missing extra."""
+    try:
+        yield
+    except ModuleNotFoundError as missing:
+        package = (missing.name or "").partition(".")[0]
+        raise Failure(f"the benchmark requires {package}: {install('bench')}") from missing
+
+
+@contextmanager
+def _policy_traceback() -> Iterator[None]:
+    """Print the traceback of a custom policy that could not be built."""
+    try:
+        yield
+    except ConfigError as error:
+        for line in "".join(getattr(error, "__notes__", ())).splitlines():
+            stderr.notice(line)
+        raise

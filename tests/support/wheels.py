@@ -10,7 +10,16 @@ from .paths import ROOT
 NOT_BUILT = shutil.ignore_patterns(".*", "__pycache__", "build", "results", "*.egg-info")
 SOURCE_DIRECTORIES = (
     *("balancers", "base", "benchmarks/failover", "benchmarks/loadgen", "benchmarks/reporting"),
-    *("cli", "client", "compat", "console", "http2", "protos", "server_stub"),
+    *(
+        "benchmarks/scoreboard",
+        "cli",
+        "client",
+        "compat",
+        "console",
+        "http2",
+        "protos",
+        "server_stub",
+    ),
 )
 
 

@@ -1,0 +1,121 @@
+"""Running cells for several seeds, in this process or in workers."""
+
+import signal
+import time
+import traceback
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor
+from contextlib import AbstractContextManager, ExitStack, nullcontext
+from dataclasses import dataclass
+from functools import partial
+from itertools import islice, product
+from typing import Final, TypeAlias
+
+from .cell import Cell
+from .measures import Tally
+from .scores import Score, Side
+from .simulation import Settings, simulate_cell
+
+BASELINE: Final = {"balancer": "round_robin", "keepalive_time": None}
+"""A client that does nothing on its own, like clientv3 with its default settings."""
+
+Patch: TypeAlias = Callable[[], AbstractContextManager[object]]
+
+
+def run_cells(
+    cells: Sequence[Cell],
+    settings: Settings | None = None,
+    *,
+    seeds: Sequence[int] = (1,),
+    baseline: bool = True,
+    jobs: int = 1,
+    patch: Patch = nullcontext,
+) -> list[Score]:
+    """Run cells, and return a score for each of their timeouts.
+
+        before = run_cells(select(["failover"]), baseline=False)
+        after = run_cells(select(["failover"]), baseline=False, patch=without_hedges)
+        print(*differences(before, after), sep="\\n")
+
+    Args:
+        cells: The cells, usually from :func:`.cells.select`.
+        settings: The tested client's arguments for ``Config``. Each cell sets the endpoints and
+            the timeout.
+        seeds: The seeds whose counts are added up.
+        baseline: Whether to run the baseline too. Without it, no cell is lost.
+        jobs: The number of processes. With 1, everything runs in this one.
+        patch: Returns a context manager, which is entered around each simulation in the process
+            that runs it. With several jobs, it and the settings must be picklable.
+    """
+    return list(
+        stream_scores(cells, settings or {}, seeds=seeds, baseline=baseline, jobs=jobs, patch=patch)
+    )
+
+
+def stream_scores(
+    cells: Sequence[Cell],
+    settings: Settings,
+    *,
+    seeds: Sequence[int],
+    baseline: bool,
+    jobs: int,
+    patch: Patch = nullcontext,
+) -> Iterator[Score]:
+    """Yield the scores of :func:`run_cells` in order, each as soon as it is known."""
+    sides = [settings, BASELINE] if baseline else [settings]
+    run, work = partial(_run, sides, patch), list(product(cells, seeds))
+    with ExitStack() as stack:
+        if jobs > 1:
+            # Ctrl-C reaches the workers too, but only this process reports it
+            ignore_interrupt = (signal.SIGINT, signal.SIG_IGN)
+            pool = ProcessPoolExecutor(jobs, initializer=signal.signal, initargs=ignore_interrupt)
+            stack.callback(pool.terminate_workers)
+            runs = pool.map(run, work)
+        else:
+            runs = map(run, work)
+        for cell in cells:
+            yield from _scores(cell, list(islice(runs, len(seeds))), len(sides))
+
+
+@dataclass(frozen=True)
+class _Run:
+    tallies: list[Tally]
+    """For each timeout, the tally of each side."""
+    crash: str
+    cpu_seconds: float
+
+
+def _run(sides: Sequence[Settings], patch: Patch, work: tuple[Cell, int]) -> _Run:
+    cell, seed = work
+    settings = [{**side, "timeout": timeout} for timeout in cell.timeouts for side in sides]
+    started = time.process_time()
+    with patch():
+        try:
+            tallies, crash = simulate_cell(cell, settings, seed), ""
+        except Exception:  # a custom policy may raise anything, and the other cells still count
+            tallies, crash = [], traceback.format_exc()
+    return _Run(tallies, crash, time.process_time() - started)
+
+
+def _scores(cell: Cell, runs: Sequence[_Run], side_count: int) -> Iterator[Score]:
+    crash = next((run.crash for run in runs if run.crash), "")
+    cpu_seconds = sum(run.cpu_seconds for run in runs) / len(cell.timeouts)
+    by_side = [] if crash else zip(*(run.tallies for run in runs), strict=True)
+    sides = (_side(sum(tallies, Tally())) for tallies in by_side)
+    for timeout in cell.timeouts:
+        tested = next(sides, None)
+        baseline = next(sides, None) if side_count > 1 else None
+        yield Score(
+            cell.group,
+            cell.name,
+            timeout,
+            cell.tolerance_points,
+            tested,
+            baseline,
+            crash,
+            cpu_seconds,
+        )
+
+
+def _side(tally: Tally) -> Side:
+    return Side(tally.measures(), dict(tally.errors), dict(tally.rpcs))

@@ -1,0 +1,183 @@
+"""One cell with one seed: the cluster, the clients of each side, and what the members count."""
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from random import Random
+from typing import Any, Final, TypeAlias
+
+from ...client.aio.client import AsyncClient
+from ...client.config import Config
+from ...client.endpoints import Endpoint
+from ...client.errors import EtcdError
+from ...server_stub.simulation.capacity import Capacity
+from ...server_stub.simulation.cluster import SimulatedCluster
+from ...server_stub.simulation.host import SimulatedHost
+from ...server_stub.simulation.runner import simulate
+from ..failover.simulated import quiet_and_seeded
+from .application import SHARED_PREFIX, Application, now, sleep_until
+from .cell import Cell, Route
+from .faults import PASSWORD, ROOT, USER, Scene
+from .measures import Tally
+
+Settings: TypeAlias = Mapping[str, Any]
+"""Keyword arguments for ``Config``."""
+
+START_SECONDS: Final = 4.0
+"""The time for the clients to start, before the faults do."""
+DRAIN_SECONDS: Final = 5.0
+"""For how long the faults outlast the measurement, while calls are in flight."""
+_DEADLINE_SECONDS: Final = 600.0
+
+
+def simulate_cell(cell: Cell, sides: Sequence[Settings], seed: int) -> list[Tally]:
+    """Run the cell's clients once with each of the settings, and return the counts of each.
+
+    The sides share a cluster, and so its pauses and elections, unless they would compete for the
+    members' CPU.
+    """
+    clusters = [[each] for each in sides] if cell.slowdown else [list(sides)]
+    tallies = []
+    for together in clusters:
+        with quiet_and_seeded(seed):
+            scenario = partial(_measure, cell, together)
+            tallies += simulate(
+                scenario, seed=seed, size=cell.size, deadline_seconds=_DEADLINE_SECONDS
+            )
+    return tallies
+
+
+async def _measure(
+    cell: Cell, settings: Sequence[Settings], cluster: SimulatedCluster
+) -> list[Tally]:
+    scene = Scene(cluster, await cluster.wait_for_leader())
+    if cell.has_learner:
+        await cluster.add_learner()
+    if cell.has_password:
+        await _enable_authentication(scene)
+    sides = [_Side(cell, scene, number, each) for number, each in enumerate(settings)]
+    for step in cell.prepare:
+        await step(scene)
+
+    began = now() + START_SECONDS
+    shared_writes: dict[bytes, float] = {}
+    applications = [task for side in sides for task in side.start(began, shared_writes)]
+    await sleep_until(began)
+
+    if cell.slowdown:
+        for member in cluster:
+            member.set_capacity(Capacity(cores=1, slowdown=cell.slowdown))
+    for side in sides:
+        side.start_counting()
+    # The group raises the error of a fault that could not be injected
+    async with asyncio.TaskGroup() as group:
+        faults = [group.create_task(fault(scene)) for fault in cell.faults]
+        if cell.event_rate:
+            faults.append(group.create_task(_write_events(cell, scene, shared_writes)))
+        await asyncio.sleep(cell.seconds)
+        for side in sides:
+            side.stop_counting()
+        await asyncio.wait(applications, timeout=DRAIN_SECONDS)
+        for fault in faults:
+            fault.cancel()
+    clients = await asyncio.gather(*applications)
+    await asyncio.gather(*(each.close(timeout=0) for each in clients))
+    return [side.tally for side in sides]
+
+
+async def _enable_authentication(scene: Scene) -> None:
+    async with scene.operator() as etcd:
+        for name in (ROOT, USER):
+            await etcd.auth.add_user(name, PASSWORD)
+            await etcd.auth.add_role(name)
+            await etcd.auth.grant_role(name, name)
+        await etcd.auth.grant_permission(USER, "", prefix=True)
+        await etcd.auth.enable()
+
+
+async def _write_events(cell: Cell, scene: Scene, acknowledged: dict[bytes, float]) -> None:
+    """Write keys for the watches until shortly before the measurement ends."""
+    began = now()
+    async with scene.operator(timeout=1) as etcd:
+        for number in count(0.5):
+            await sleep_until(began + number / cell.event_rate)
+            if now() > began + cell.seconds - 1:
+                return
+            key = f"{SHARED_PREFIX}{number}".encode()
+            with suppress(EtcdError):  # during an election
+                await etcd.put(key, "v")
+                acknowledged[key] = now()
+
+
+class _Side:
+    """The clients that have the same settings. They run on one host, behind their own proxy."""
+
+    def __init__(self, cell: Cell, scene: Scene, number: int, settings: Settings) -> None:
+        self._cell, self._scene, self._number = cell, scene, number
+        self._host = scene.cluster.add_host(f"side{number}")
+        scene.hosts.append(self._host)
+        self._sender: SimulatedHost = self._host
+        """The host from which the members get these clients' requests."""
+        access: dict[str, Any] = {"endpoints": self._add_route()}
+        if cell.has_password:
+            access |= {"username": USER, "password": PASSWORD}
+        if cell.names_zones:
+            access["zone"] = scene.follower.name
+        self._config = Config(**{**settings, **access})
+        self.tally = Tally(clients=cell.clients, client_seconds=cell.clients * cell.seconds)
+
+    def _add_route(self) -> list[str] | list[Endpoint]:
+        """Set up the way to the members, and return the clients' endpoints."""
+        cell, scene, cluster = self._cell, self._scene, self._scene.cluster
+        if cell.names_zones:
+            return [Endpoint(each.endpoint, zone=each.name) for each in cluster]
+        if cell.route is Route.LISTED:
+            return cluster.endpoints
+        if cell.route is Route.DNS_NAME:
+            return [cluster.dns_name()]
+        create = cluster.load_balancer if cell.route is Route.ONE_ADDRESS else cluster.grpc_balancer
+        self._sender = proxy = create(f"lb{self._number}")
+        proxy.backends = sorted(cluster, key=lambda each: each is not scene.leader)
+        proxy.forward_next_to(cluster[-1] if cell.has_learner else scene.follower)
+        scene.proxies.append(proxy)
+        return [proxy.endpoint]
+
+    def start(
+        self, began: float, shared_writes: dict[bytes, float]
+    ) -> list[asyncio.Task[AsyncClient]]:
+        connect = partial(AsyncClient, config=self._config)
+        tasks = []
+        for number in range(self._cell.clients):
+            prefix = f"{self._number}/{number}/"
+            random = Random(f"{self._scene.cluster.seed} {number}")
+            application = Application(
+                self._cell, connect, prefix, random, began, shared_writes, self.tally
+            )
+            tasks.append(self._host.create_task(application.run()))
+        return tasks
+
+    def start_counting(self) -> None:
+        self._received = self._scene.cluster.received(self._sender)
+        self._local_reads = self._count_local_reads()
+        self._bytes = self._count_bytes()
+
+    def stop_counting(self) -> None:
+        tally, added = self.tally, self._scene.cluster.received(self._sender) - self._received
+        tally.rpcs, tally.messages = added.rpcs, added.messages
+        tally.new_connections = added.connections
+        tally.open_connections = sum(each.startswith("socket") for each in self._host.resources())
+        tally.transferred_bytes = self._count_bytes() - self._bytes
+        if self._cell.names_zones:
+            local = self._count_local_reads() - self._local_reads
+            tally.remote_reads = [False] * local + [True] * (added.rpcs["Range"] - local)
+
+    def _count_local_reads(self) -> int:
+        return self._scene.follower.received(self._sender).rpcs["Range"]
+
+    def _count_bytes(self) -> int:
+        cluster, sender = self._scene.cluster, self._sender
+        return sum(
+            cluster.bytes_sent(sender, each) + cluster.bytes_sent(each, sender) for each in cluster
+        )
