@@ -16,7 +16,7 @@ import unasync
 
 HERE: Final = Path(__file__).resolve().parent
 HEAD: Final = "# Generated from client/aio/{name}.py by client/regenerate.py: edit that file.\n"
-TAIL: Final = "\n__generated__ = True  # for runtime/reentrancy.py\n"
+TAIL: Final = "\n__generated__ = True  # for process/reentrancy.py\n"
 
 TOKENS: Final = {
     "AsyncServiceChannel": "ServiceChannel",

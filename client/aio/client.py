@@ -22,9 +22,9 @@ from ..endpoints import Endpoint, EndpointLike, PathLike, active_isolation
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike
 from ..operations import kv, raw
+from ..process import forks
+from ..process.async_signals import close_on_signal
 from ..results import CompactResult
-from ..runtime import forks
-from ..runtime.async_signals import close_on_signal
 from ..runtime.async_waiting import cleanup, closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from .drivers.core import AsyncCore

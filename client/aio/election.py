@@ -22,11 +22,11 @@ from ..errors import (
 from ..keys import KeyLike, to_bytes
 from ..operations.kv import range_
 from ..operations.lease import to_ttl
+from ..process.clock import monotonic
 from ..recipes.election_state import ElectionState
 from ..recipes.lock_queue import LockQueue, prefix_of
 from ..results import KeyValue
 from ..runtime.async_waiting import call, check_callback, sleep, undone_by
-from ..runtime.clock import monotonic
 from .leader_task import AsyncLeaderTask
 from .lease import AsyncLease
 from .lock import AsyncLeadership, read_holder

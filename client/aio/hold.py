@@ -17,8 +17,8 @@ from typing import Protocol
 
 from ..errors import ClientClosed
 from ..operations.lease import revoke_until_known
+from ..process.clock import monotonic
 from ..runtime.async_waiting import Event, may_be_working, running
-from ..runtime.clock import monotonic
 from ..streams.release import RELEASE_SECONDS
 from ..streams.renewal import LossReason
 from .lease import AsyncLease, AsyncLeaseKeeper, keeper_of

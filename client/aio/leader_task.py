@@ -13,10 +13,10 @@ from typing import Final, Protocol, Self
 from ...base import environment
 from ..error_handler.backoff import BackoffSequence
 from ..errors import ClientClosed, EtcdError, InvalidArgument
+from ..process.clock import monotonic
 from ..runtime import events
 from ..runtime.async_background import Background
 from ..runtime.async_waiting import Event, cleanup, postponable, result_of, sleep, undone_by
-from ..runtime.clock import monotonic
 from .claim import lease_of
 from .lock import AsyncLeadership
 from .recipe_core import AsyncRecipeCore

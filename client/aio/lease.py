@@ -30,8 +30,8 @@ from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseN
 from ..keys import LeaseLike
 from ..operations import lease as flows
 from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
+from ..process.clock import clock_that_counts_sleep
 from ..runtime.async_waiting import Event, cleanup, postponable, shielded, undone_by
-from ..runtime.clock import clock_that_counts_sleep
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
 from ..streams.renewal import LossReason, Renewal

@@ -23,11 +23,11 @@ from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed, LeaseNotFound
 from ..operations.kv import range_
 from ..operations.lease import time_to_live
+from ..process.clock import monotonic
 from ..recipes.claim_log import ClaimLog
 from ..results import KeyValue
 from ..runtime import events
 from ..runtime.async_waiting import Condition, postponable
-from ..runtime.clock import monotonic
 from ..runtime.contexts import variables_of
 from .lease import AsyncLease, keeper_of
 from .recipe_core import AsyncRecipeCore

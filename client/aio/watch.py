@@ -16,8 +16,8 @@ from ...protos.etcdserverpb import WatchRequest
 from ...protos.rpcs import WATCH_WATCH
 from ..arguments import Duration, wait_seconds
 from ..errors import InvalidArgument, WatchInterrupted
+from ..process.clock import monotonic
 from ..runtime.async_waiting import undone_by
-from ..runtime.clock import monotonic
 from ..streams.read_position import READ_AHEAD_EVENTS, ReadPosition
 from ..streams.stream import Actions
 from ..streams.watch import WatchBatch, WatchEvent, WatchOptions, wait_error

@@ -13,9 +13,9 @@ from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
+from ..process.shared_work import shared_work
 from ..runtime.dispatcher import MIN_WAIT_SECONDS, Dispatcher
 from ..runtime.flow import AttemptFailed, Flow, Send, Sleep, Step, Stub, wrap_steps
-from ..runtime.shared_work import shared_work
 from .detachable import Detachable
 from .session import OVERDUE_SECONDS, READ_INTERVAL_SECONDS, Attempt, Session
 from .sources import Password, PreissuedToken, Source

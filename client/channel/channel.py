@@ -26,8 +26,9 @@ from ...base import environment
 from ..endpoints import Endpoint, configured_url
 from ..error_handler.hedge_policy import HedgePolicy
 from ..errors import ClientClosed, ClientForked, ConfigError
-from ..runtime import events, forks
-from ..runtime.clock import monotonic
+from ..process import forks
+from ..process.clock import monotonic
+from ..runtime import events
 from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import Metadata
 from .candidates import Candidates

@@ -16,10 +16,10 @@ from ...balancers.api import (
     RequestAwareEvent,
     TimerFired,
 )
+from ..process.clock import monotonic
+from ..process.log_queue import Report, Reports
 from ..runtime import events
-from ..runtime.clock import monotonic
 from ..runtime.events import Changes
-from ..runtime.log_queue import Report, Reports
 
 
 class StateChanges:

@@ -21,8 +21,8 @@ from ..interceptors.caller import Caller
 from ..interceptors.idempotency_keys import IdempotencyKeys
 from ..interceptors.options import CallOptions, updated
 from ..operations.endpoint_discovery import Discovery
+from ..process.clock import request_clock
 from ..runtime import events
-from ..runtime.clock import request_clock
 from ..telemetry.choice import select_metrics, select_tracing
 from ..telemetry.observer import Observer
 from ..transport.version_page import read_version

@@ -25,9 +25,9 @@ from ..interceptors.options import CallOptions
 from ..metadata import Metadata
 from ..operations.batching import MAX_TXN_OPS
 from ..operations.compare import create_revision
+from ..process.clock import clock_that_counts_sleep
 from ..runtime import events
 from ..runtime.callbacks import call_back
-from ..runtime.clock import clock_that_counts_sleep
 from ..runtime.contexts import with_variables
 from ..runtime.flow import Flow
 

@@ -18,7 +18,7 @@ from ..errors import CallError, ClientClosed, LeaseNotFound, NotSent, TimedOut
 from ..interceptors.caller import Caller
 from ..interceptors.options import CallOptions
 from ..metadata import override
-from ..runtime.clock import monotonic
+from ..process.clock import monotonic
 from ..runtime.flow import REQUIRE_LEADER, Metadata
 from ..tokens import tokens_in
 from .shared_state import SharedState

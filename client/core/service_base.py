@@ -5,7 +5,7 @@ from typing import Any, Self, Unpack
 
 from ..interceptors.caller import Caller
 from ..interceptors.options import OptionArguments, updated
-from ..runtime import forks, shutdown
+from ..process import forks, shutdown
 from .core import ClientCore
 
 

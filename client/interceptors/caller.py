@@ -26,7 +26,7 @@ from ..error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_ret
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import EtcdError, InvalidArgument
 from ..metadata import Metadata, override
-from ..runtime.clock import monotonic
+from ..process.clock import monotonic
 from ..runtime.flow import AttemptFailed, Flow, enters_chain
 from ..telemetry.observer import Observer
 from ..tokens import reject_other_token, reject_second_token

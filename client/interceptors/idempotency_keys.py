@@ -15,7 +15,7 @@ from typing import Final
 from ...base import environment
 from ..config import EXACTLY_ONCE_PREFIX
 from ..metadata import Metadata
-from ..runtime.clock import clock_that_counts_sleep
+from ..process.clock import clock_that_counts_sleep
 
 MIN_TTL_SECONDS: Final = 60
 MAX_TTL_SECONDS: Final = 3600

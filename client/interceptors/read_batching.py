@@ -35,8 +35,8 @@ from ..errors import (
     Unavailable,
 )
 from ..platforms import is_gil_enabled
+from ..process.shared_work import Latch, shared_work
 from ..runtime.flow import DEADLINE_TEXT, AwaitLatch, Flow, LetOthersRun
-from ..runtime.shared_work import Latch, shared_work
 from .api import Interceptor, Proceed
 from .call import Call
 from .tracker import AttemptTracker

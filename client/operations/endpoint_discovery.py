@@ -36,8 +36,8 @@ from ..error_handler.retry_modes import is_temporary
 from ..errors import ClientClosed, ConfigError, DiscoveryFailed, EtcdError
 from ..interceptors.caller import Caller
 from ..metadata import override
+from ..process.clock import monotonic
 from ..runtime import events
-from ..runtime.clock import monotonic
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, AwaitChange, Flow, Send, Sleep
 from . import members
 from .members import Member

@@ -1,16 +1,11 @@
-"""Process-level support for both clients: forks, signals, re-entrancy, threads and clocks.
+"""Flows, and what both clients need to run them.
 
-- Forks: ``forks`` detects a forked child and resets inherited state.
-- Signals: ``interrupts`` keeps the blocking client consistent when a signal handler raises, using
-  ``signal_shield``, ``handover`` and ``shared_work``.
-  ``signals`` closes a client on a signal such as SIGTERM.
-- Re-entrancy: ``reentrancy`` handles calls from finalizers and log handlers. ``log_queue`` holds
-  the log reports that it defers, and ``shutdown`` the modules that the last finalizers need.
-- Threads: ``threads`` is the base for ``background`` work, ``workers`` and ``timers``. ``jobs``
-  makes such work interruptible, and ``contexts`` gives it context variables. ``waiting`` has the
-  synchronization primitives. ``green_threads`` and ``uwsgi`` check that threads can run.
-- Clocks: ``clock`` has one clock for timeouts and one for leases.
+- Flows: ``flow`` defines the steps. ``dispatcher`` serializes the work of a channel, and
+  ``handover`` moves a flow to another thread while a signal handler runs.
+- Background work: ``background``, ``workers`` and ``timers`` run it, ``contexts`` gives it context
+  variables, and ``uwsgi`` checks that it can run. ``waiting`` has the synchronization primitives.
+- Reports to the application: ``events``, ``callbacks`` and ``warning``.
 
-``async_loop`` finds the running event loop. Each other ``async_*`` module is the asyncio
-counterpart of the module without the prefix.
+``async_loop`` finds the running event loop, and ``async_resolver`` looks up host names. Each other
+``async_*`` module is the asyncio counterpart of the module without the prefix.
 """

@@ -12,10 +12,10 @@ from contextvars import copy_context
 from functools import partial
 
 from ...base import environment
+from ..process.daemon import Daemon
+from ..process.threads import allows_daemon_threads
 from . import addresses
 from .addresses import Address, interleaved
-from .daemon import Daemon
-from .threads import allows_daemon_threads
 
 
 async def resolve(host: str, port: int) -> list[Address]:

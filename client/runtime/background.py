@@ -5,12 +5,12 @@ from collections.abc import Callable
 from typing import Final, TypeAlias
 
 from ...base.ordered_set import OrderedSet
+from ..process.clock import monotonic
+from ..process.interrupts import join
+from ..process.jobs import Job
+from ..process.threads import ClientThread
 from . import uwsgi
 from .callbacks import report
-from .clock import monotonic
-from .interrupts import join
-from .jobs import Job
-from .threads import ClientThread
 
 Work: TypeAlias = Callable[[], None]
 

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ...base import environment
-from . import reentrancy
+from ..process import reentrancy
 
 
 @reentrancy.reentrancy_safe

@@ -15,9 +15,9 @@ from weakref import WeakMethod
 from ...base import environment
 from ...protos.errors import Code
 from ..errors import ClientClosed
+from ..process.log_queue import Reports
 from .flow import CLOSED_UNDER_STREAM, AttemptFailed, AwaitChange, Flow, Step
 from .in_flight import InFlight
-from .log_queue import Reports
 
 MIN_WAIT_SECONDS: Final = 0.001
 POLL_SECONDS: Final = 1.0

@@ -23,8 +23,8 @@ from ...base import environment
 from ...base.text.escaping import escape_line
 from ..endpoints import configured_url
 from ..errors import ConfigError, Corrupt, EtcdError, InvalidArgument, NoSpace
-from . import reentrancy
-from .clock import monotonic
+from ..process import reentrancy
+from ..process.clock import monotonic
 
 NAME: Final = "etcd_pinwheel"
 _standard_log = logging.getLogger(NAME)

@@ -23,8 +23,8 @@ from ..endpoints import configured_url
 from ..errors import raise_as_misuse
 from ..metadata import Metadata as Metadata
 from ..metadata import override
+from ..process.shared_work import Latch
 from .in_flight import InFlight
-from .shared_work import Latch
 
 DEADLINE_TEXT: Final = "Deadline Exceeded"
 """gRPC's message for a call whose deadline has passed."""

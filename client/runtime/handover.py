@@ -13,12 +13,12 @@ from functools import partial
 from typing import Any, Final, NamedTuple, TypeAlias
 
 from ..platforms import is_gil_enabled
-from .clock import real_monotonic
+from ..process.clock import real_monotonic
+from ..process.interrupts import Handover
+from ..process.jobs import Job
+from ..process.shared_work import Latch
+from ..process.signal_shield import SignalShield
 from .flow import AwaitChange, AwaitLatch, CallBlocking, Receive, Send, Sleep, Step
-from .interrupts import Handover
-from .jobs import Job
-from .shared_work import Latch
-from .signal_shield import SignalShield
 from .waiting import await_latch
 from .workers import Workers
 

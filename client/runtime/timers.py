@@ -4,11 +4,11 @@ import threading
 from collections.abc import Callable
 
 from ...base import environment
+from ..process.clock import clock_that_counts_sleep
+from ..process.interrupts import join
+from ..process.reentrancy import work
+from ..process.threads import ClientThread, wait_seconds
 from .callbacks import call_back
-from .clock import clock_that_counts_sleep
-from .interrupts import join
-from .reentrancy import work
-from .threads import ClientThread, wait_seconds
 
 
 class Timers:

@@ -20,16 +20,17 @@ from typing import Any
 from ...base import environment
 from .. import arguments
 from ..errors import InvalidArgument
-from . import callbacks, reentrancy, signals
-from .clock import monotonic
+from ..process import reentrancy, signals
+from ..process.clock import monotonic
+from ..process.interrupts import SIGNAL_POLL_SECONDS, max_wait_seconds, wait
+from ..process.interrupts import postponable as postponable
+from ..process.interrupts import shielded as shielded
+from ..process.interrupts import undone_by as undone_by
+from ..process.jobs import Job, locked
+from ..process.shared_work import Latch
+from ..process.threads import ClientThread
+from . import callbacks
 from .flow import GRACE_SECONDS
-from .interrupts import SIGNAL_POLL_SECONDS, max_wait_seconds, wait
-from .interrupts import postponable as postponable
-from .interrupts import shielded as shielded
-from .interrupts import undone_by as undone_by
-from .jobs import Job, locked
-from .shared_work import Latch
-from .threads import ClientThread
 
 
 def sleep(seconds: float) -> None:

@@ -11,8 +11,8 @@ from contextlib import suppress
 from typing import Any, Final, TypeAlias
 
 from ...base import environment
+from ..process.jobs import locked
 from .callbacks import report
-from .jobs import locked
 
 Work: TypeAlias = Callable[[], None]
 

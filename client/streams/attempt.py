@@ -13,8 +13,8 @@ from ..error_handler.request_kinds import STREAM
 from ..errors import EtcdError
 from ..interceptors.caller import Caller
 from ..metadata import override
+from ..process.clock import monotonic
 from ..runtime import events
-from ..runtime.clock import monotonic
 from ..runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
 from .stream import CancelStream, StreamView
 from .throttle import Throttle

@@ -20,7 +20,7 @@ from ..operations.lease import (
     to_ttl,
 )
 from ..operations.until_known import until_known
-from ..runtime.clock import clock_that_counts_sleep
+from ..process.clock import clock_that_counts_sleep
 from ..runtime.flow import Flow, Send, Step, wrap_steps
 from ..runtime.in_flight import InFlight
 from . import keep_alive as _  # noqa: F401, so that the first renewal does not have to import it

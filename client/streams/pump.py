@@ -15,8 +15,8 @@ from ..channel.checks import diagnose_stream
 from ..channel.subchannel import Runtime, Subchannel
 from ..errors import ConfigError, EtcdError, NotSent, PermissionDenied
 from ..interceptors.caller import Caller
+from ..process.clock import clock_that_counts_sleep
 from ..runtime import events
-from ..runtime.clock import clock_that_counts_sleep
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, CallBlocking, Flow, Metadata
 from .attempt import StreamAttempt
 from .stream import (

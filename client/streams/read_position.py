@@ -8,7 +8,7 @@ from itertools import repeat
 from operator import attrgetter
 from typing import Final
 
-from ..runtime import forks
+from ..process import forks
 from .watch import Resumption, WatchBatch, WatchEvent, WatchOptions, to_events
 from .watcher import RawBatch
 

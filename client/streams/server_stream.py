@@ -30,7 +30,7 @@ from ..errors import (
     Unavailable,
 )
 from ..interceptors.caller import Caller
-from ..runtime.clock import monotonic
+from ..process.clock import monotonic
 from ..runtime.flow import AttemptFailed, Flow, Metadata, Sleep
 from .attempt import StreamAttempt
 

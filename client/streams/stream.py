@@ -12,7 +12,7 @@ Rule 2: OpenStream is followed by ``opened`` and later ``on_stream_end``, or by 
 After CancelStream, the pump reports no further events for that stream.
 
 Rule 3: ``now`` is in seconds on a single monotonic clock that includes system sleep (see
-runtime/clock.py).
+process/clock.py).
 
 Rule 4: A machine may use numbered extra streams besides its main stream. Rule 2 applies to each of
 them, with the events ``extra_opened``, ``extra_received`` and ``on_extra_stream_end``. They are

@@ -4,4 +4,4 @@
 Start reading at client.py. Code that differs between asyncio and threads is in drivers/.
 """
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -273,4 +273,4 @@ class Auth(ServiceBase[SyncCore]):
         )
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

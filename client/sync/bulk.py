@@ -227,4 +227,4 @@ class Bulk(Configurable[SyncCore]):
         return run(core, bulk, progress)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

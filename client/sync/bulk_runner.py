@@ -84,4 +84,4 @@ def _stop(bulk: BulkOperation[Any], sender: SyncBatchSender) -> None:
     _collect(bulk, sender)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

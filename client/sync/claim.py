@@ -15,7 +15,7 @@ any lost or delayed request. A claim on the caller's lease deletes its key inste
 fails, it is retried in the background until the client is closed. sweeper.py deletes a key that
 reappears afterward. hold.py keeps a closing client from releasing a claim that is still in use.
 
-runtime/interrupts.py explains how ``shielded``, ``postponable`` and ``undone_by`` handle signals.
+process/interrupts.py explains how ``shielded``, ``postponable`` and ``undone_by`` handle signals.
 """
 
 import math
@@ -41,9 +41,9 @@ from ..keys import KeyLike, to_bytes
 from ..operations.compare import Compare, still_held
 from ..operations.lease import to_ttl
 from ..operations.txn import commit
+from ..process.clock import monotonic
 from ..recipes.lock_queue import LockQueue, Position, Recheck
 from ..results import KeyValue
-from ..runtime.clock import monotonic
 from ..runtime.waiting import cleanup, postponable, running, shielded, sleep, undone_by
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
@@ -491,4 +491,4 @@ def acquire_timeout_error(
     return error
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -157,4 +157,4 @@ class ClaimKey(ReservedKey):
             self._sweeper.expect_late_write(self.lease, self._full_name, self._unconfirmed)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

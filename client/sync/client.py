@@ -23,9 +23,9 @@ from ..endpoints import Endpoint, EndpointLike, PathLike, active_isolation
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike
 from ..operations import kv, raw
+from ..process import forks
+from ..process.signals import close_on_signal
 from ..results import CompactResult
-from ..runtime import forks
-from ..runtime.signals import close_on_signal
 from ..runtime.waiting import cleanup, closes, shielded, sleep
 from ..streams.release import RELEASE_SECONDS, closing_seconds
 from .drivers.core import SyncCore
@@ -530,4 +530,4 @@ def _load_unary() -> None:
     load_unary_recipes()
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -114,4 +114,4 @@ class ConditionalWrites(Configurable[SyncCore]):
         )
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

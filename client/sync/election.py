@@ -23,10 +23,10 @@ from ..errors import (
 from ..keys import KeyLike, to_bytes
 from ..operations.kv import range_
 from ..operations.lease import to_ttl
+from ..process.clock import monotonic
 from ..recipes.election_state import ElectionState
 from ..recipes.lock_queue import LockQueue, prefix_of
 from ..results import KeyValue
-from ..runtime.clock import monotonic
 from ..runtime.waiting import call, check_callback, sleep, undone_by
 from .leader_task import LeaderTask
 from .lease import Lease
@@ -410,4 +410,4 @@ def _work_as(leadership: Leadership, work: Callable[[Leadership], object]) -> ob
     return call(work, leadership)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -18,7 +18,7 @@ from typing import Protocol
 
 from ..errors import ClientClosed
 from ..operations.lease import revoke_until_known
-from ..runtime.clock import monotonic
+from ..process.clock import monotonic
 from ..runtime.waiting import Event, may_be_working, running
 from ..streams.release import RELEASE_SECONDS
 from ..streams.renewal import LossReason
@@ -157,4 +157,4 @@ class Hold:
             waiter.set()
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

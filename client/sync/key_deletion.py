@@ -95,4 +95,4 @@ class KeyDeletion:
         return found.revision if exists else 0
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

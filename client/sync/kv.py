@@ -625,4 +625,4 @@ class KV(Bulk, ConditionalWrites):
         return Lease(core, lease(core.caller, ttl, id=id, timeout=timeout))
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

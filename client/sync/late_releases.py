@@ -56,4 +56,4 @@ class LateReleases:
         core.runtime.end()
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -14,9 +14,9 @@ from typing import Final, Protocol, Self
 from ...base import environment
 from ..error_handler.backoff import BackoffSequence
 from ..errors import ClientClosed, EtcdError, InvalidArgument
+from ..process.clock import monotonic
 from ..runtime import events
 from ..runtime.background import Background
-from ..runtime.clock import monotonic
 from ..runtime.waiting import Event, cleanup, postponable, result_of, sleep, undone_by
 from .claim import lease_of
 from .lock import Leadership
@@ -240,4 +240,4 @@ class LeaderTask:
         events.leader_work_failed(self._name, error)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -31,7 +31,7 @@ from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseN
 from ..keys import LeaseLike
 from ..operations import lease as flows
 from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
-from ..runtime.clock import clock_that_counts_sleep
+from ..process.clock import clock_that_counts_sleep
 from ..runtime.waiting import Event, cleanup, postponable, shielded, undone_by
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
@@ -565,4 +565,4 @@ class Leases(ServiceBase[SyncCore]):
         return renewed_ttl(renewal)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -11,9 +11,9 @@ from ..errors import ClaimLost, ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
 from ..operations.compare import Compare
 from ..operations.kv import range_
+from ..process.clock import clock_that_counts_sleep, monotonic
 from ..recipes.lock_queue import LockQueue, holder_value
 from ..results import KeyValue
-from ..runtime.clock import clock_that_counts_sleep, monotonic
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
 from ..streams.renewal import LossReason
 from .claim import UNPROVEN_LOSSES, Claim, ClaimLoss, acquire_timeout_error
@@ -438,4 +438,4 @@ def new_lock(
     return Lock(core, queue, holder_value(value), ttl, lease, timeout)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -156,4 +156,4 @@ class LossSignal:
             call_all(self._callbacks, self.reason)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

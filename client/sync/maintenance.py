@@ -257,4 +257,4 @@ class Maintenance(ServiceBase[SyncCore]):
         )
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -127,4 +127,4 @@ class Members(ServiceBase[SyncCore]):
         return self._core.execute(members.update, member, peer_urls, timeout=timeout)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -494,4 +494,4 @@ def load_unary_recipes() -> None:
     _ = core_of, new_counter, transact, update
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -134,4 +134,4 @@ def _pop[T](waiting: deque[T]) -> T | None:
         return None
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -180,4 +180,4 @@ class ReservedKey:
         return self._core.run_operation(commit_until_known, txn, timeout)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -76,4 +76,4 @@ def verified_chunks(
     freshness.finish()
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

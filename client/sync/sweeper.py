@@ -24,10 +24,10 @@ from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed, LeaseNotFound
 from ..operations.kv import range_
 from ..operations.lease import time_to_live
+from ..process.clock import monotonic
 from ..recipes.claim_log import ClaimLog
 from ..results import KeyValue
 from ..runtime import events
-from ..runtime.clock import monotonic
 from ..runtime.contexts import variables_of
 from ..runtime.waiting import Condition, postponable
 from .lease import Lease, keeper_of
@@ -229,4 +229,4 @@ class Sweeper:
         return None
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

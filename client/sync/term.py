@@ -118,4 +118,4 @@ class Term:
             self.leadership.__exit__(None, None, None)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

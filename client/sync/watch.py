@@ -17,7 +17,7 @@ from ...protos.etcdserverpb import WatchRequest
 from ...protos.rpcs import WATCH_WATCH
 from ..arguments import Duration, wait_seconds
 from ..errors import InvalidArgument, WatchInterrupted
-from ..runtime.clock import monotonic
+from ..process.clock import monotonic
 from ..runtime.waiting import undone_by
 from ..streams.read_position import READ_AHEAD_EVENTS, ReadPosition
 from ..streams.stream import Actions
@@ -330,4 +330,4 @@ class Batches:
         return batch
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -7,7 +7,7 @@ from typing import Any
 from ...base import environment
 from ..config import Config
 from ..errors import ConfigError
-from ..runtime.green_threads import has_eventlet
+from ..process.green_threads import has_eventlet
 
 
 def select_transport(config: Config) -> str:

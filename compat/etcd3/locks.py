@@ -12,9 +12,9 @@ from typing import Any, Self
 
 from ...base import environment
 from ...client.errors import ClaimLost
-from ...client.runtime.clock import monotonic
-from ...client.runtime.daemon import Timer
-from ...client.runtime.threads import wait_seconds
+from ...client.process.clock import monotonic
+from ...client.process.daemon import Timer
+from ...client.process.threads import wait_seconds
 from ...client.streams.renewal import LossReason
 from ...protos.etcdserverpb import LeaseKeepAliveResponse, WatchCreateRequest
 from .exceptions import RevisionCompactedError, WatchTimedOut

@@ -17,8 +17,8 @@ lazy import logging
 from ...base import environment
 from ...client.arguments import plain_function, wait_seconds
 from ...client.errors import ClientClosed, Compacted, EtcdError, TimedOut, WaitTimedOut
-from ...client.runtime.clock import monotonic
-from ...client.runtime.daemon import Daemon
+from ...client.process.clock import monotonic
+from ...client.process.daemon import Daemon
 from ...client.runtime.waiting import shielded
 from ...client.streams import watch as options
 from ...client.streams.watcher import RawBatch

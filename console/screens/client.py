@@ -10,7 +10,7 @@ from typing import Final
 
 from ...client.channel.endpoint_view import EndpointView
 from ...client.doctor.observations import address_of
-from ...client.runtime.clock import monotonic
+from ...client.process.clock import monotonic
 from ..member_names import member_label
 from ..member_state import names_of, reported_leader
 from ..screen import Screen, View

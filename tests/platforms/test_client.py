@@ -10,9 +10,9 @@ import pytest
 from etcd_pinwheel.base import files
 from etcd_pinwheel.client import platforms
 from etcd_pinwheel.client.operations.partial_file import PartialFile
+from etcd_pinwheel.client.process.clock import monotonic
 from etcd_pinwheel.client.recipes.cache_file import write_cache_file
 from etcd_pinwheel.client.runtime import waiting
-from etcd_pinwheel.client.runtime.clock import monotonic
 from tests.support.plugins.skips import not_applicable
 from tests.support.terminal_programs import WINDOWS
 

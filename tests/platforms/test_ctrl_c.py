@@ -40,7 +40,7 @@ except KeyboardInterrupt:
 """
 DEFERRED = """
 import signal, sys, time
-from etcd_pinwheel.client.runtime.interrupts import shielded
+from etcd_pinwheel.client.process.interrupts import shielded
 
 try:
     shielded(signal.raise_signal)(signal.SIGINT)

@@ -18,7 +18,7 @@ NEVER_SIMULATED = (
     "client/doctor/",
     "client/integrations/",
     "client/recipes/discovery/channel.py",
-    "client/runtime/forks.py",
+    "client/process/forks.py",
     "client/runtime/thread_pool.py",
     "client/transport/grpcio/",
     "client/transport/version_page.py",
@@ -30,7 +30,7 @@ NEVER_SIMULATED = (
 )
 EXCEPTIONS = {
     ("client/runtime/events.py", "threading.Lock()"),  # no holder waits or is preempted
-    ("client/runtime/log_queue.py", "threading.Lock()"),  # never waited for
+    ("client/process/log_queue.py", "threading.Lock()"),  # never waited for
     ("client/runtime/waiting.py", "time.sleep"),  # at interpreter shutdown
     ("client/telemetry/spans.py", "time.time_ns"),  # OpenTelemetry's own clock
     ("client/recipes/discovery/address.py", "socket.socket(family, kind, protocol)"),  # guarded

@@ -13,8 +13,8 @@ from ...core.assembly import assemble
 from ...core.core import ClientCore
 from ...errors import ClientClosed, raise_as_misuse
 from ...interceptors.caller import Caller
+from ...process.clock import clock_that_counts_sleep
 from ...runtime.async_background import Background, Work, stop_all
-from ...runtime.clock import clock_that_counts_sleep
 from ...runtime.flow import Flow, Metadata, Series
 from ...streams.release import Backlog
 from ..release import drain

@@ -18,9 +18,10 @@ from ...endpoints import EndpointLike
 from ...errors import WrongEventLoop
 from ...interceptors.options import ENDLESS_SECONDS
 from ...operations.endpoint_discovery import Discovery
+from ...process.clock import monotonic
+from ...process.shared_work import Latch
 from ...runtime.async_loop import get_running_loop
 from ...runtime.async_resolver import look_up, resolve
-from ...runtime.clock import monotonic
 from ...runtime.flow import (
     AwaitChange,
     AwaitLatch,
@@ -36,7 +37,6 @@ from ...runtime.flow import (
     raise_from_first_step,
     reject_step,
 )
-from ...runtime.shared_work import Latch
 from ...transport.selection import select_transport
 from .transports import make_transport
 

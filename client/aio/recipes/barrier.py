@@ -17,10 +17,10 @@ from ...keys import KeyLike, LeaseLike, text_of, to_bytes
 from ...operations.compare import version
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
+from ...process.clock import monotonic
 from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
 from ...runtime.async_waiting import cleanup, run_to_completion, running, shielded, undone_by
-from ...runtime.clock import monotonic
 from ...streams.renewal import LossReason
 from ..hold import AsyncHold
 from ..lease import AsyncLease

@@ -18,12 +18,12 @@ from ...errors import (
     WaitTimedOut,
 )
 from ...keys import text_of
+from ...process.clock import monotonic
 from ...recipes.barrier_rounds import BACKUPS, Arrivals, BarrierKeys, Round, round_after
 from ...recipes.lock_queue import MAX_WATCHES, Span, spans
 from ...results import RangeResult
 from ...runtime import events
 from ...runtime.async_waiting import sleep
-from ...runtime.clock import monotonic
 from ...streams.watch import EventType, WatchEvent, WatchFilter
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.watches import AsyncWatchGroup

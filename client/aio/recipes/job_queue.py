@@ -12,6 +12,7 @@ from ...keys import KeyLike, text_of, to_bytes
 from ...operations.compare import Compare, still_held
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn
+from ...process.clock import monotonic
 from ...recipes.job_keys import JobKeys, Taken, new_job_id
 from ...recipes.job_rules import (
     GIVEN_BACK,
@@ -30,7 +31,6 @@ from ...recipes.job_rules import (
 )
 from ...recipes.lock_queue import prefix_of
 from ...runtime.async_waiting import cleanup, running, shielded, undone_by
-from ...runtime.clock import monotonic
 from ..drivers.cancellation import Cancellation
 from ..lease import AsyncLease, AsyncLeaseLoss, check_lease
 from ..recipe_core import AsyncRecipeCore, kv_of

@@ -20,6 +20,7 @@ from ...errors import (
     WaitTimedOut,
 )
 from ...keys import bytes_of, text_of, to_range
+from ...process.clock import monotonic
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
 from ...recipes.mirroring.key_dict import TextKey
@@ -28,7 +29,6 @@ from ...results import KeyValue, RangeResult
 from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import call, call_back, check_callback, shielded, undone_by
-from ...runtime.clock import monotonic
 from ...streams.watch import Resumption
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.watches import watch_after

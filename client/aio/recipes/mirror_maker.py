@@ -24,6 +24,7 @@ from ...errors import (
 )
 from ...keys import KeyLike, to_bytes
 from ...operations.key_windows import KeyWindows
+from ...process.clock import monotonic
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.copying import (
     FIRST_PAGE_KEYS,
@@ -44,7 +45,6 @@ from ...recipes.mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress, o
 from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep, undone_by
-from ...runtime.clock import monotonic
 from ...streams.watch import Resumption, WatchBatch
 from ..kv import AsyncKV
 from ..recipe_core import AsyncRecipeCore, core_of, kv_of

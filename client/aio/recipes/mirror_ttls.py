@@ -6,8 +6,8 @@ from typing import Final
 
 from ...errors import ClientClosed, LeaseNotFound, WaitTimedOut
 from ...operations.lease import MAX_TTL_SECONDS
+from ...process.clock import monotonic
 from ...recipes.mirroring.copying import Write
-from ...runtime.clock import monotonic
 from ..recipe_core import AsyncRecipeCore
 from ..recipe_core.leases import leases_of
 from .fan_out import AsyncFanOut

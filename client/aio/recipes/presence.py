@@ -11,10 +11,10 @@ from ...error_handler.retry_modes import is_outage
 from ...errors import ClientClosed, LeaseNotFound, PermissionDenied
 from ...keys import to_bytes
 from ...operations.txn import Txn, get, put
+from ...process.clock import monotonic
 from ...results import KeyValue, RangeResult
 from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep
-from ...runtime.clock import monotonic
 from ...streams.release import RELEASE_SECONDS
 from ..key_deletion import KeyDeletion
 from ..lease import AsyncLease, keeper_of

@@ -12,6 +12,7 @@ from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, InvalidArgument
 from ...operations import members
 from ...operations.lease import to_ttl
+from ...process.clock import monotonic
 from ...recipes.discovery.address import host_towards, is_for_others, own_host, split_address
 from ...recipes.discovery.instance import Instance, check_instance, check_service
 from ...recipes.discovery.layouts import Layout, OwnLayout
@@ -27,7 +28,6 @@ from ...runtime.async_waiting import (
     sleep,
     undone_by,
 )
-from ...runtime.clock import monotonic
 from ...runtime.warning import warn
 from ..recipe_core import AsyncRecipeCore, endpoint_urls
 from .presence import AsyncPresence, Entries

@@ -16,12 +16,12 @@ from typing import Final
 
 from ...error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ...errors import Compacted, SettingsError
+from ...process.clock import monotonic
 from ...recipes.configuration.cache_file import Releases
 from ...recipes.configuration.canary_history import Rollout
 from ...recipes.configuration.fallback import Fallback, repair_commands
 from ...recipes.configuration.release import Layer, Pointer, Release
 from ...results import KeyValue
-from ...runtime.clock import monotonic
 from ..recipe_core import AsyncRecipeCore, kv_of
 
 MAX_READS: Final = 50

@@ -14,6 +14,7 @@ from ...errors import (
     SettingsError,
     WaitTimedOut,
 )
+from ...process.clock import monotonic
 from ...recipes.cache_file import cache_path
 from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
 from ...recipes.configuration.fallback import Fallback
@@ -49,7 +50,6 @@ from ...runtime.async_waiting import (
     shielded,
     undone_by,
 )
-from ...runtime.clock import monotonic
 from ..recipe_core import AsyncRecipeCore, kv_of, uses_test_server
 from ..recipe_core.watches import watch_key
 from .presence import AsyncPresence, Entries

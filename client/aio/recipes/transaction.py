@@ -20,8 +20,8 @@ from ...errors import (
 from ...keys import KeyLike, LeaseLike, to_bytes
 from ...operations.lease import grant_until_known, revoke, to_ttl
 from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds, timed_out
+from ...process.clock import request_clock
 from ...runtime.async_waiting import call, can_wait, check_callback, sleep
-from ...runtime.clock import request_clock
 from ..kv import AsyncKV
 from ..recipe_core import AsyncRecipeCore, core_of, kv_of
 from .turns import Addition, AsyncTurn

@@ -8,10 +8,10 @@ from ....base import environment
 from ...endpoints import active_isolation
 from ...error_handler.backoff import BackoffSequence
 from ...errors import ClientClosed, WaitTimedOut
+from ...process.clock import monotonic
 from ...runtime import events
 from ...runtime.async_background import Background, Work
 from ...runtime.async_waiting import Condition, sleep
-from ...runtime.clock import monotonic
 from ..recipe_core import AsyncRecipeCore
 
 MAX_BACKOFF_SECONDS: Final = 10.0

@@ -14,9 +14,9 @@ from tooz import locking, utils
 from ...errors import ClaimLost, Compacted, LeaseNotFound, WaitTimedOut
 from ...operations.compare import Compare, lease, version
 from ...operations.txn import get, put
+from ...process.clock import monotonic
 from ...recipes.lock_queue import SHARED, prefix_of
 from ...results import RangeResult
-from ...runtime.clock import monotonic
 from ...sync.client import Client
 from ...sync.lock import Lock
 from .errors import tooz_errors

@@ -8,8 +8,8 @@ from urllib.parse import quote
 from ...errors import Compacted, InvalidArgument, WaitTimedOut
 from ...operations.compare import mod_revision
 from ...operations.txn import get, put
+from ...process.clock import monotonic
 from ...results import RangeResult
-from ...runtime.clock import monotonic
 from ...sync.client import Client
 from .job_lease import JobLease
 from .options import Options

@@ -6,7 +6,7 @@ from hashlib import sha256
 from threading import Lock
 
 from ...errors import ConnectionLost, LeaseExists, LeaseNotFound, TimedOut, Unavailable
-from ...runtime.clock import monotonic
+from ...process.clock import monotonic
 from ...sync.client import Client
 from ...sync.lease import Lease
 

@@ -7,10 +7,10 @@ from queue import Empty, SimpleQueue
 from ...operations.batching import Batch
 from ...operations.bulk import Operation, Outcome
 from ...operations.bulk_input import BulkInput
+from ...process.interrupts import join, max_wait_seconds, wait
+from ...process.jobs import Job
+from ...process.threads import ClientThread
 from ...runtime.background import STOP_SECONDS
-from ...runtime.interrupts import join, max_wait_seconds, wait
-from ...runtime.jobs import Job
-from ...runtime.threads import ClientThread
 from .core import SyncCore
 
 

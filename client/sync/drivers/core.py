@@ -19,10 +19,10 @@ from ...core.core import ClientCore
 from ...errors import EtcdError, InvalidArgument, raise_as_misuse
 from ...interceptors.caller import Caller
 from ...operations.lease import revoke
-from ...runtime import forks, reentrancy, shutdown
+from ...process import forks, reentrancy, shutdown
+from ...process.interrupts import current_shield, finalize, shielded, wait
 from ...runtime.background import Background, Work, stop_all
 from ...runtime.flow import Flow, Metadata, Series
-from ...runtime.interrupts import current_shield, finalize, shielded, wait
 from ...runtime.timers import Timers
 from ...streams.release import RELEASE_SECONDS, Backlog
 from ..release import drain

@@ -14,11 +14,11 @@ from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...errors import ClientClosed, EtcdError, NotSent
 from ...interceptors.caller import Caller
+from ...process.interrupts import join, postponable
+from ...process.threads import ClientThread
 from ...runtime import uwsgi
 from ...runtime.callbacks import call_back
 from ...runtime.flow import AttemptFailed, Metadata
-from ...runtime.interrupts import join, postponable
-from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
 from ...runtime.waiting import Condition
 from ...streams.attempt import StreamAttempt

@@ -15,9 +15,19 @@ from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...config import Config
 from ...endpoints import EndpointLike
 from ...operations.endpoint_discovery import Discovery
-from ...runtime import forks, reentrancy
+from ...process import forks, reentrancy
+from ...process.clock import monotonic
+from ...process.interrupts import (
+    Handover,
+    call_blocking,
+    current_shield,
+    finalize,
+    join,
+    run_shielded,
+    shielded,
+)
+from ...process.threads import ClientThread
 from ...runtime.addresses import resolve
-from ...runtime.clock import monotonic
 from ...runtime.flow import (
     AwaitChange,
     AwaitLatch,
@@ -34,16 +44,6 @@ from ...runtime.flow import (
     reject_step,
 )
 from ...runtime.handover import Execute, Resume, run_on_worker, run_with_handover
-from ...runtime.interrupts import (
-    Handover,
-    call_blocking,
-    current_shield,
-    finalize,
-    join,
-    run_shielded,
-    shielded,
-)
-from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
 from ...runtime.waiting import Event, await_latch
 from ...runtime.workers import Workers

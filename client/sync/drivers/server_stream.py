@@ -6,10 +6,10 @@ from google.protobuf.message import Message
 
 from ....protos.rpc import Rpc
 from ...arguments import Duration
-from ...runtime.daemon import Timer
+from ...process.daemon import Timer
+from ...process.interrupts import ShieldedGenerator
+from ...process.threads import wait_seconds
 from ...runtime.flow import AttemptFailed
-from ...runtime.interrupts import ShieldedGenerator
-from ...runtime.threads import wait_seconds
 from ...streams.server_stream import Prepare, ServerStreamAttempt, ServerStreamSource
 from .core import SyncCore
 

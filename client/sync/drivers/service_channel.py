@@ -9,6 +9,7 @@ from typing import Any, Final, Self, TypeAlias
 import grpc
 
 from ....base import environment
+from ...process.threads import ClientThread
 from ...recipes.discovery.channel import (
     FAILED,
     RESOLVE_SECONDS,
@@ -23,7 +24,6 @@ from ...recipes.discovery.channel import (
 )
 from ...recipes.discovery.instance import Instance
 from ...runtime.background import Background
-from ...runtime.threads import ClientThread
 from ...runtime.waiting import sleep
 
 Listener: TypeAlias = Callable[[Iterable[Instance]], None]

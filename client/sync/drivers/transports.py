@@ -11,7 +11,7 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...config import Config
 from ...endpoints import Endpoint
-from ...runtime.green_threads import check_threads
+from ...process.green_threads import check_threads
 from ...runtime.workers import Workers
 lazy from ...transport.grpcio.channels import channel_setup
 lazy from ...transport.grpcio.thread_driver import GrpcioTransport

@@ -172,4 +172,4 @@ def load_exactly_once() -> None:
     _ = exactly_once
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -60,4 +60,4 @@ class ClaimCheck:
         self._checks.remove(self._held)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -121,4 +121,4 @@ class WatchGroup:
         return RecipeWatch.next_batch_of(self._watches, seconds)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

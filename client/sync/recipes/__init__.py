@@ -6,4 +6,4 @@ from ..recipe_core import load_exactly_once
 # Recipes write with retry="exactly_once", and one that exists must not depend on a later import
 load_exactly_once()
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

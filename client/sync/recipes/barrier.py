@@ -18,9 +18,9 @@ from ...keys import KeyLike, LeaseLike, text_of, to_bytes
 from ...operations.compare import version
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
+from ...process.clock import monotonic
 from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
-from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, run_to_completion, running, shielded, undone_by
 from ...streams.renewal import LossReason
 from ..hold import Hold
@@ -269,4 +269,4 @@ def new_double_barrier(
     return DoubleBarrier(core, prefix, count, to_ttl(ttl), timeout)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

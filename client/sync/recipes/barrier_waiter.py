@@ -19,11 +19,11 @@ from ...errors import (
     WaitTimedOut,
 )
 from ...keys import text_of
+from ...process.clock import monotonic
 from ...recipes.barrier_rounds import BACKUPS, Arrivals, BarrierKeys, Round, round_after
 from ...recipes.lock_queue import MAX_WATCHES, Span, spans
 from ...results import RangeResult
 from ...runtime import events
-from ...runtime.clock import monotonic
 from ...runtime.waiting import sleep
 from ...streams.watch import EventType, WatchEvent, WatchFilter
 from ..recipe_core import RecipeCore, kv_of
@@ -341,4 +341,4 @@ class RoundWaiter(Waiter):
         self._watches.remove(*opened)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -66,4 +66,4 @@ class FanOut[T]:
             self._condition.notify_all()
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -25,6 +25,7 @@ from ...errors import (
 )
 from ...operations.lease import MAX_TTL_SECONDS, grant_until_known
 from ...operations.txn import Txn, commit_until_known
+from ...process.clock import monotonic
 from ...recipes.job_bid import Bid, Outcome, needs_fewer_jobs
 from ...recipes.job_keys import FreeJob, JobKeys, Taken, is_lost, new_worker_id
 from ...recipes.job_rules import (
@@ -35,7 +36,6 @@ from ...recipes.job_rules import (
 )
 from ...results import TxnResult
 from ...runtime import events
-from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, shielded, sleep
 from ...streams.renewal import LossReason
 from ..hold import Hold
@@ -442,4 +442,4 @@ class JobClaim:
         return self._keys.prefix.decode(errors="replace")
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -41,4 +41,4 @@ def _exists(kv: KV, keys: JobKeys, job_id: bytes, revision: int) -> bool:
     return any(keys.id_of_delayed(job) == job_id for job in delayed)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -83,4 +83,4 @@ class JobLoss(LeaseLoss):
             losses.lock_lost(self._observer, self._claim_check.full_key, reason, self.cause)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -13,6 +13,7 @@ from ...keys import KeyLike, text_of, to_bytes
 from ...operations.compare import Compare, still_held
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn
+from ...process.clock import monotonic
 from ...recipes.job_keys import JobKeys, Taken, new_job_id
 from ...recipes.job_rules import (
     GIVEN_BACK,
@@ -30,7 +31,6 @@ from ...recipes.job_rules import (
     json_value,
 )
 from ...recipes.lock_queue import prefix_of
-from ...runtime.clock import monotonic
 from ...runtime.waiting import cleanup, running, shielded, undone_by
 from ..drivers.cancellation import Cancellation
 from ..lease import Lease, LeaseLoss, check_lease
@@ -464,4 +464,4 @@ class Job:
             self._claim.release(keys.retry_now(taken))
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

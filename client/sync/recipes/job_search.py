@@ -11,6 +11,7 @@ from ...error_handler.retry_modes import is_outage
 from ...errors import CallError, Refused, RequestTooLarge, WaitTimedOut
 from ...keys import text_of
 from ...operations.txn import Txn, commit_until_known, delete, get, put
+from ...process.clock import monotonic
 from ...recipes.job_bid import Outcome, needs_fewer_jobs
 from ...recipes.job_contention import Contentions, Turn
 from ...recipes.job_keys import FreeJob, JobKeys
@@ -18,7 +19,6 @@ from ...recipes.job_outlook import Outlook
 from ...recipes.job_overdue import Overdue
 from ...results import RangeResult, TxnResult
 from ...runtime import events
-from ...runtime.clock import monotonic
 from ...runtime.waiting import sleep
 from ...streams.watch import EventType
 from ..recipe_core import RecipeCore, kv_of
@@ -244,4 +244,4 @@ class JobSearch:
         return self._core.run_operation(commit_until_known, txn, seconds)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -21,6 +21,7 @@ from ...errors import (
     WaitTimedOut,
 )
 from ...keys import bytes_of, text_of, to_range
+from ...process.clock import monotonic
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
 from ...recipes.mirroring.key_dict import TextKey
@@ -28,7 +29,6 @@ from ...recipes.mirroring.slices import needs_slices, slices
 from ...results import KeyValue, RangeResult
 from ...runtime import events
 from ...runtime.background import Background
-from ...runtime.clock import monotonic
 from ...runtime.waiting import call, call_back, check_callback, shielded, undone_by
 from ...streams.watch import Resumption
 from ..recipe_core import RecipeCore, kv_of
@@ -587,4 +587,4 @@ class Changes[V]:
         return change
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

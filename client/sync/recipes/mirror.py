@@ -86,4 +86,4 @@ def new_mirror[V](core: RecipeCore, prefix: KeyLike, values: As[V]) -> Mirror[V]
     return Mirror(core, to_bytes(prefix, "prefix"), MirroredKeys(decoder(values)))
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -43,4 +43,4 @@ class ChainCheck:
         return since is not None and since <= revision
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

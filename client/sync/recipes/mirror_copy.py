@@ -493,4 +493,4 @@ def _late_write() -> WaitTimedOut:
     return WaitTimedOut("an earlier write was applied late")
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -25,6 +25,7 @@ from ...errors import (
 )
 from ...keys import KeyLike, to_bytes
 from ...operations.key_windows import KeyWindows
+from ...process.clock import monotonic
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.copying import (
     FIRST_PAGE_KEYS,
@@ -44,7 +45,6 @@ from ...recipes.mirroring.lag import LagMeter, MirrorLag, Question
 from ...recipes.mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress, overlap
 from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
-from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep, undone_by
 from ...streams.watch import Resumption, WatchBatch
 from ..kv import KV
@@ -684,4 +684,4 @@ def new_mirror_maker(
     )
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -207,4 +207,4 @@ def _needs_smaller_batch(error: Refused) -> bool:
     return isinstance(error, RequestTooLarge | LeaseNotFound) or error.text == TOO_MANY_OPS.text
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

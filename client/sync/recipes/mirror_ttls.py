@@ -7,8 +7,8 @@ from typing import Final
 
 from ...errors import ClientClosed, LeaseNotFound, WaitTimedOut
 from ...operations.lease import MAX_TTL_SECONDS
+from ...process.clock import monotonic
 from ...recipes.mirroring.copying import Write
-from ...runtime.clock import monotonic
 from ..recipe_core import RecipeCore
 from ..recipe_core.leases import leases_of
 from .fan_out import FanOut
@@ -78,4 +78,4 @@ class TtlReader:
             FanOut(sorted(lease_ids), read).run(self._source)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

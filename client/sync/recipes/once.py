@@ -102,4 +102,4 @@ def _retry_in_outage[T](core: RecipeCore, what: str, request: Callable[[], T]) -
         back_off(backoff.next_seconds(), lambda: core.closed)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -81,4 +81,4 @@ def new_party(core: RecipeCore, name: KeyLike, value: str | None, ttl: Ttl) -> P
     return Party(core, prefix_of(name, ".party"), shown, to_ttl(ttl))
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -12,9 +12,9 @@ from ...error_handler.retry_modes import is_outage
 from ...errors import ClientClosed, LeaseNotFound, PermissionDenied
 from ...keys import to_bytes
 from ...operations.txn import Txn, get, put
+from ...process.clock import monotonic
 from ...results import KeyValue, RangeResult
 from ...runtime import events
-from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep
 from ...streams.release import RELEASE_SECONDS
 from ..key_deletion import KeyDeletion
@@ -233,4 +233,4 @@ class Presence:
             self._condition.notify_all()
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

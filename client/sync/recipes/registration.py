@@ -13,12 +13,12 @@ from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, InvalidArgument
 from ...operations import members
 from ...operations.lease import to_ttl
+from ...process.clock import monotonic
 from ...recipes.discovery.address import host_towards, is_for_others, own_host, split_address
 from ...recipes.discovery.instance import Instance, check_instance, check_service
 from ...recipes.discovery.layouts import Layout, OwnLayout
 from ...runtime import events
 from ...runtime.background import Background
-from ...runtime.clock import monotonic
 from ...runtime.waiting import (
     Event,
     check_callback,
@@ -348,4 +348,4 @@ def new_registration(
     return Registration(core, options)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -371,4 +371,4 @@ def _with_limits(canary: Canary, labels: Mapping[str, str] | None, percent: floa
     )
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

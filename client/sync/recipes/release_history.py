@@ -171,4 +171,4 @@ class ReleaseHistory:
         return f"; {missing.hint}" if missing.others else ""
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

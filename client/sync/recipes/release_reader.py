@@ -195,4 +195,4 @@ class ReleaseReader:
         return False
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -93,4 +93,4 @@ class AudienceSearch:
         return self._kv.range(start, end, limit=limit, keys_only=keys_only)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

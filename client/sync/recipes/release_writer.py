@@ -187,4 +187,4 @@ def author_name(author: str | None) -> str:
         return "unknown"
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -264,4 +264,4 @@ def new_releases(
     return Releases(core, app, env, inherits, read_defaults(defaults, model), StoredModel(model))
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -35,4 +35,4 @@ class SecretResolver:
         return self._found[name]
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

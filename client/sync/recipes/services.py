@@ -248,4 +248,4 @@ def new_services(
     return Services(core, prefix, contents, file)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

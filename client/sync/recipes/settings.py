@@ -15,6 +15,7 @@ from ...errors import (
     SettingsError,
     WaitTimedOut,
 )
+from ...process.clock import monotonic
 from ...recipes.cache_file import cache_path
 from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
 from ...recipes.configuration.fallback import Fallback
@@ -43,7 +44,6 @@ from ...recipes.configuration.values import (
     same_names,
 )
 from ...runtime import events
-from ...runtime.clock import monotonic
 from ...runtime.waiting import (
     call,
     check_callback,
@@ -555,4 +555,4 @@ def new_settings(
     return LiveSettings(core, options)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -86,4 +86,4 @@ class SettingsCallbacks:
         raise replacement  # Outside the handler, so that the original is not even the context.
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -21,7 +21,7 @@ from ...errors import (
 from ...keys import KeyLike, LeaseLike, to_bytes
 from ...operations.lease import grant_until_known, revoke, to_ttl
 from ...operations.stm import Isolation, StmAttempt, check_isolation, pause_seconds, timed_out
-from ...runtime.clock import request_clock
+from ...process.clock import request_clock
 from ...runtime.waiting import call, can_wait, check_callback, sleep
 from ..kv import KV
 from ..recipe_core import RecipeCore, core_of, kv_of
@@ -371,4 +371,4 @@ def new_counter(core: RecipeCore, name: KeyLike, ttl: Ttl | None) -> SharedCount
     return SharedCounter(kv_of(core), name, ttl)
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

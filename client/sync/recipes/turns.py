@@ -465,4 +465,4 @@ def _response_of(merged: _MergedCommit) -> TxnResult:
     return outcome
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

@@ -9,9 +9,9 @@ from ....base import environment
 from ...endpoints import active_isolation
 from ...error_handler.backoff import BackoffSequence
 from ...errors import ClientClosed, WaitTimedOut
+from ...process.clock import monotonic
 from ...runtime import events
 from ...runtime.background import Background, Work
-from ...runtime.clock import monotonic
 from ...runtime.waiting import Condition, sleep
 from ..recipe_core import RecipeCore
 
@@ -158,4 +158,4 @@ class WatchLoop:
             worker.stop()
 
 
-__generated__ = True  # for runtime/reentrancy.py
+__generated__ = True  # for process/reentrancy.py

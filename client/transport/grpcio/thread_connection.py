@@ -19,7 +19,11 @@ import grpc
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...channel.subchannel import Subchannel
-from ...runtime.clock import monotonic
+from ...process.clock import monotonic
+from ...process.interrupts import Handover, current_shield, wait
+from ...process.jobs import here
+from ...process.shared_work import Latch
+from ...process.threads import ClientThread
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,
@@ -28,10 +32,6 @@ from ...runtime.flow import (
     Metadata,
 )
 from ...runtime.in_flight import AT_ONCE, InFlight
-from ...runtime.interrupts import Handover, current_shield, wait
-from ...runtime.jobs import here
-from ...runtime.shared_work import Latch
-from ...runtime.threads import ClientThread
 from ...runtime.waiting import await_latch
 from ...runtime.workers import Workers
 from .channels import (

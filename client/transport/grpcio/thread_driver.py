@@ -18,11 +18,11 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...errors import InvalidArgument
-from ...runtime import reentrancy
+from ...process import reentrancy
+from ...process.green_threads import check_threads
 from ...runtime.flow import (
     AttemptFailed,
 )
-from ...runtime.green_threads import check_threads
 from ...runtime.workers import Workers
 from .channels import (
     DIAGNOSE_SECONDS,

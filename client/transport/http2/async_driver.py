@@ -15,7 +15,7 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.failure_reason import SERVER_CLOSED, cause
 from ...channel.subchannel import Subchannel, SubchannelChanged
-from ...runtime.clock import monotonic, request_clock
+from ...process.clock import monotonic, request_clock
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,

@@ -13,7 +13,7 @@ from ....base import environment
 from ....http2.client import DEFERRED_FLUSH_SECONDS, GoAway
 from ....http2.delivery import Delivery
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
-from ...runtime.clock import monotonic, request_clock
+from ...process.clock import monotonic, request_clock
 from .calls import GrpcCall
 from .keep_alive import EARLY_PING_SECONDS
 from .session import Http2Session

@@ -6,7 +6,7 @@ from contextvars import Context
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from ...runtime.clock import monotonic
+from ...process.clock import monotonic
 from .async_socket import Wire
 
 

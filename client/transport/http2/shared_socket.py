@@ -25,9 +25,9 @@ from ....base import environment
 from ....http2.client import DEFERRED_FLUSH_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...platforms import POLLIN, POLLOUT
-from ...runtime.clock import request_clock
-from ...runtime.interrupts import SignalDeferred, max_wait_seconds, resumable_wait, run_handlers
-from ...runtime.jobs import locked
+from ...process.clock import request_clock
+from ...process.interrupts import SignalDeferred, max_wait_seconds, resumable_wait, run_handlers
+from ...process.jobs import locked
 from .calls import GrpcCall
 from .keep_alive import EARLY_PING_SECONDS
 from .polling import close_poll, new_poll

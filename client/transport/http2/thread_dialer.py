@@ -12,13 +12,13 @@ from typing import Any, Final, cast
 from ....base import environment
 from ....base.environment import unix_family
 from ...channel.failure_reason import SERVER_CLOSED, ConnectCause, ConnectFailed, lookup_failed
+from ...process.clock import monotonic
 from ...runtime.addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,
     numeric_addresses,
     resolve,
 )
-from ...runtime.clock import monotonic
 from .reasons import failure_at, failure_of_all
 from .session import Http2Session
 from .setup import ConnectionSetup

@@ -15,7 +15,10 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.failure_reason import cause
 from ...channel.subchannel import Subchannel, SubchannelChanged
-from ...runtime.clock import monotonic, request_clock
+from ...process.clock import monotonic, request_clock
+from ...process.green_threads import check_threads
+from ...process.interrupts import Handover
+from ...process.threads import check_daemon_threads
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,
@@ -23,10 +26,7 @@ from ...runtime.flow import (
     AttemptFailed,
     Metadata,
 )
-from ...runtime.green_threads import check_threads
 from ...runtime.in_flight import InFlight
-from ...runtime.interrupts import Handover
-from ...runtime.threads import check_daemon_threads
 from ...runtime.waiting import Event
 from .calls import StreamCall, UnaryCall, parsed
 from .session import Http2Session

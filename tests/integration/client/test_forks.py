@@ -144,7 +144,7 @@ def test_a_child_does_not_wait_for_the_turn_of_its_parent(server: LocalMember) -
 FORKED_IN_C = """
     import os, sys
     from etcd_pinwheel import Client, ClientForked
-    from etcd_pinwheel.client.runtime import forks
+    from etcd_pinwheel.client.process import forks
 
     client = Client([sys.argv[1]])
     inner, counter = client.namespace("inner/"), client.counter("forks")

@@ -12,7 +12,7 @@ from functools import cache, partial
 from importlib import import_module
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.runtime import jobs
+from etcd_pinwheel.client.process import jobs
 
 THREAD_NAME = "TaskThread._serve"
 _SYNC, _AIO = ".client.sync.", ".client.aio."

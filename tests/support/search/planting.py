@@ -7,7 +7,7 @@ from functools import cache
 from pkgutil import resolve_name
 from unittest import mock
 
-from etcd_pinwheel.client.runtime import reentrancy
+from etcd_pinwheel.client.process import reentrancy
 
 from .plan import (
     FIRST_CONTENTION_SEED,

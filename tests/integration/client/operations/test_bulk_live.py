@@ -20,8 +20,8 @@ from etcd_pinwheel import (
     OutcomeUnknown,
     RequestTooLarge,
 )
+from etcd_pinwheel.client.process.threads import ClientThread
 from etcd_pinwheel.client.runtime.flow import AttemptFailed
-from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, reach_limit

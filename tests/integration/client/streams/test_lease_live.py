@@ -22,7 +22,7 @@ from etcd_pinwheel import (
     LossReason,
     NotSent,
 )
-from etcd_pinwheel.client.runtime import reentrancy
+from etcd_pinwheel.client.process import reentrancy
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.waiting import eventually
 

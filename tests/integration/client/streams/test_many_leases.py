@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep
+from etcd_pinwheel.client.process.clock import clock_that_counts_sleep
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster
 from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.waiting import eventually

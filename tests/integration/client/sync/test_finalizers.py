@@ -6,7 +6,7 @@ import threading
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.runtime import reentrancy
+from etcd_pinwheel.client.process import reentrancy
 from etcd_pinwheel.protos import etcdserverpb, rpcs
 from tests.support.waiting import eventually
 

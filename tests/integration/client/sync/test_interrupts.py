@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, ClientClosed, EventType, Interceptor
-from etcd_pinwheel.client.runtime.signal_shield import SignalShield
+from etcd_pinwheel.client.process.signal_shield import SignalShield
 from etcd_pinwheel.client.sync.election import LeaderWatch
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, alarm, reach_limit
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.release_independent
 
 RESULTS = """
     import random, signal, sys
-    from etcd_pinwheel.client.runtime.interrupts import undone_by
+    from etcd_pinwheel.client.process.interrupts import undone_by
 
     class TimeLimit(Exception): ...
     def limit(*_): raise TimeLimit
@@ -63,7 +63,7 @@ def test_an_interrupt_loses_no_result() -> None:
 
 FORK = """
     import os, signal, sys, threading
-    from etcd_pinwheel.client.runtime.interrupts import shielded
+    from etcd_pinwheel.client.process.interrupts import shielded
 
     def handler():
         return signal.getsignal(signal.SIGINT)

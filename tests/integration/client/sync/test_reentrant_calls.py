@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Client, EventType, InvalidArgument
-from etcd_pinwheel.client.runtime import reentrancy
+from etcd_pinwheel.client.process import reentrancy
 from etcd_pinwheel.server_stub.local import LocalMember
 
 pytestmark = [

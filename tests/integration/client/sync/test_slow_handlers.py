@@ -8,7 +8,7 @@ import grpc._channel
 import pytest
 
 from etcd_pinwheel import Client, Interceptor, WaitTimedOut
-from etcd_pinwheel.client.runtime.jobs import Job
+from etcd_pinwheel.client.process.jobs import Job
 from etcd_pinwheel.client.streams import range_stream, scan
 from tests.support.client.interceptors import interceptor
 from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, alarm, reach_limit

@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.runtime.threads import ClientThread
+from etcd_pinwheel.client.process.threads import ClientThread
 from etcd_pinwheel.client.runtime.timers import Timers
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.waiting import eventually

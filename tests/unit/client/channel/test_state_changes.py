@@ -27,9 +27,9 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, has_changed
+from etcd_pinwheel.client.process.log_queue import Reports
 from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.client.runtime.events import MAX_CHANGES, THROTTLE_SECONDS, Changes
-from etcd_pinwheel.client.runtime.log_queue import Reports
 from tests.support.client.harness import READ, StubRuntime
 from tests.support.client.scripted import A, B, Runtime, Scripted
 

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from etcd_pinwheel.client.interceptors.idempotency_keys import IdempotencyKeys, Slot
-from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep
+from etcd_pinwheel.client.process.clock import clock_that_counts_sleep
 
 
 def made(slots: IdempotencyKeys, now: float = 0.0, seconds: float = 5.0, revision: int = 7) -> Slot:

@@ -41,7 +41,7 @@ def test_threads_that_inherit_their_context():
     script = """if True:
         import contextvars, sys
         from etcd_pinwheel import Client
-        from etcd_pinwheel.client.runtime.threads import ClientThread
+        from etcd_pinwheel.client.process.threads import ClientThread
 
         with Client(sys.argv[1], transport="grpcio", timeout=60) as etcd:
             etcd.put("key", "value")

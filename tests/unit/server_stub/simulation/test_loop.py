@@ -10,7 +10,7 @@ from contextvars import Context
 import pytest
 
 from etcd_pinwheel.base import environment
-from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep, monotonic
+from etcd_pinwheel.client.process.clock import clock_that_counts_sleep, monotonic
 from etcd_pinwheel.server_stub.simulation.loop import EPOCH_SECONDS, Process, VirtualLoop
 from etcd_pinwheel.testing import SimulationError
 

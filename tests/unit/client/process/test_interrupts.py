@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.base.environment import REAL
-from etcd_pinwheel.client.runtime.interrupts import (
+from etcd_pinwheel.client.process.interrupts import (
     ShieldedGenerator,
     SignalDeferred,
     call_blocking,
@@ -21,7 +21,7 @@ from etcd_pinwheel.client.runtime.interrupts import (
     undone_by,
     wait,
 )
-from etcd_pinwheel.client.runtime.jobs import Interrupted
+from etcd_pinwheel.client.process.jobs import Interrupted
 from etcd_pinwheel.client.runtime.waiting import Condition, Event, call, sleep
 from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, alarm, reach_limit
 
@@ -249,7 +249,7 @@ def test_a_result_lost_to_ctrl_c_is_rolled_back(monkeypatch: pytest.MonkeyPatch)
         return previous
 
     monkeypatch.setattr(
-        "etcd_pinwheel.client.runtime.signal_shield._set_handler", set_and_interrupt
+        "etcd_pinwheel.client.process.signal_shield._set_handler", set_and_interrupt
     )
     with pytest.raises(KeyboardInterrupt):
         Queue().get()
@@ -335,7 +335,7 @@ def test_restoring_keeps_a_change_that_a_handler_has_just_made(on_alarm, monkeyp
             alarm()
         return signal.signal(number, handler)
 
-    monkeypatch.setattr("etcd_pinwheel.client.runtime.signal_shield._set_handler", set_handler)
+    monkeypatch.setattr("etcd_pinwheel.client.process.signal_shield._set_handler", set_handler)
     shielded(lambda: None)()
     assert signal.getsignal(signal.SIGALRM) is signal.SIG_IGN
 

@@ -8,11 +8,11 @@ import pytest
 
 from etcd_pinwheel import Client, ClientClosed, Config
 from etcd_pinwheel.base.environment import Environment
-from etcd_pinwheel.client.runtime import threads
+from etcd_pinwheel.client.process import threads
+from etcd_pinwheel.client.process.interrupts import wait
+from etcd_pinwheel.client.process.threads import ClientThread
 from etcd_pinwheel.client.runtime.background import Background, stop_all
 from etcd_pinwheel.client.runtime.flow import Sleep
-from etcd_pinwheel.client.runtime.interrupts import wait
-from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 
 WAIT_SECONDS = 30.0

@@ -5,7 +5,7 @@ import _thread
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client, InvalidArgument
-from etcd_pinwheel.client.runtime import interrupts
+from etcd_pinwheel.client.process import interrupts
 
 NOWHERE = "127.0.0.1:1"
 
