@@ -32,6 +32,8 @@ class SimulatedLoadBalancer(SimulatedHost):
         """The address for clients, as ``host:port``."""
         self.backends = backends
         """The members that get new connections. Assign a list to change them."""
+        self.accepted_connections = 0
+        """The number of connections that clients have opened so far."""
         self._health_check_seconds = health_check_seconds
         self._unhealthy: set[SimulatedMember] = set()
         self._turn = self._process.random.getrandbits(16)
@@ -54,9 +56,13 @@ class SimulatedLoadBalancer(SimulatedHost):
         self._turn = self.backends.index(member) - 1
 
     def _listen(self) -> None:
-        TcpServer(self._process.listen((self.address, CLIENT_PORT)), self._accept)
+        TcpServer(self._process.listen((self.address, CLIENT_PORT)), self._count_and_accept)
         if self._health_check_seconds is not None:
             self.create_task(self._check_health(self._health_check_seconds))
+
+    def _count_and_accept(self) -> asyncio.Protocol:
+        self.accepted_connections += 1
+        return self._accept()
 
     def _accept(self) -> asyncio.Protocol:
         front = _Relay()
