@@ -8,6 +8,7 @@ The modules, from the highest layer to the lowest:
     scores              the rules: when a cell is lost, and when two runs differ
     simulation          one cell with one seed
     application         the work of one client
+    client_api          the async and the blocking client behind one interface
     measures            what is counted, and the numbers that are derived from it
     cells               the catalog
     cell, faults        a cell as data, and what happens to its cluster

@@ -4,15 +4,14 @@ A cell's only client also holds a lock, and takes another one every few seconds.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable
 from contextlib import suppress
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, Self
 
-from ...client.aio.client import AsyncClient
-from ...client.aio.watch import AsyncWatch
 from ...client.errors import EtcdError
 from .cell import Cell
+from .client_api import ClientApi
 from .measures import Tally
 
 SHARED_PREFIX: Final = "shared/"
@@ -38,7 +37,7 @@ class Application:
 
     Args:
         cell: The load.
-        connect: Creates a client.
+        api: Creates the client, and calls its methods.
         prefix: The prefix of this client's keys.
         random: Decides the calls. Clients with equal generators make the same calls.
         began: When the faults and the measurement start.
@@ -49,14 +48,14 @@ class Application:
     def __init__(
         self,
         cell: Cell,
-        connect: Callable[[], AsyncClient],
+        api: ClientApi,
         prefix: str,
         random: Random,
         began: float,
         shared_writes: dict[bytes, float],
         tally: Tally,
     ) -> None:
-        self._cell, self._connect, self._prefix = cell, connect, prefix
+        self._cell, self._api, self._prefix = cell, api, prefix
         self._random, self._began, self._tally = random, began, tally
         self._ends = began + cell.seconds
         self._value = "v" * cell.value_bytes
@@ -68,12 +67,12 @@ class Application:
         self._claims: list[Any] = []
         self._has_claims = False
 
-    async def run(self) -> AsyncClient:
-        """Do the work, and return the client, which is still open."""
+    async def run(self) -> Self:
+        """Do the work. The client stays open, so that its load lasts as long as the others'."""
         if self._cell.starts_late:
             await sleep_until(self._began)
         await asyncio.sleep(self._random.random())
-        self._etcd = self._connect()
+        self._etcd = await self._api.connect()
         async with asyncio.TaskGroup() as group:
             start = group.create_task(self._start())
             if not self._cell.starts_late:
@@ -84,7 +83,12 @@ class Application:
                 await self._make_calls(group)
             await sleep_until(self._ends)
         await self._count_losses()
-        return self._etcd
+        return self
+
+    async def close(self) -> None:
+        await self._api.call(self._etcd.close, timeout=0)
+        if self._reader is not None:
+            await self._reader
 
     async def _start(self) -> None:
         """Open the watch and get the claims. Like an application, retry each step that fails."""
@@ -102,24 +106,26 @@ class Application:
 
     async def _open_watch(self) -> None:
         prefix = SHARED_PREFIX if self._cell.event_rate else self._prefix
-        watch = await self._etcd.watch(prefix, prefix=True).open()
+        watch = await self._api.create(self._etcd.watch, prefix, prefix=True)
+        await self._api.call(watch.open)
         self._reader = asyncio.create_task(self._read_events(watch))
 
-    async def _read_events(self, watch: AsyncWatch) -> None:
+    async def _read_events(self, watch: Any) -> None:
         with suppress(EtcdError):  # the remaining events count as lost
-            async for event in watch:
+            while event := await self._api.next_event(watch):
                 self._received[event.key] = now()
 
     async def _put_first_key(self) -> None:
-        await self._etcd.put(self._first_key, self._value)
+        await self._api.call(self._etcd.put, self._first_key, self._value)
 
     async def _hold_lease(self) -> None:
-        lease = await self._etcd.leases.grant(self._cell.ttl)
-        self._claims.append(await self._etcd.leases.keep_alive(lease.id).open())
+        lease = await self._api.call(self._etcd.leases.grant, self._cell.ttl)
+        keeper = await self._api.create(self._etcd.leases.keep_alive, lease.id)
+        self._claims.append(await self._api.call(keeper.open))
 
     async def _hold_lock(self) -> None:
-        lock = self._etcd.lock(f"held/{self._prefix}", ttl=self._cell.ttl)
-        await lock.acquire()
+        lock = await self._api.create(self._etcd.lock, f"held/{self._prefix}", ttl=self._cell.ttl)
+        await self._api.call(lock.acquire)
         self._claims.append(lock)
 
     async def _take_locks(self, group: asyncio.TaskGroup) -> None:
@@ -130,8 +136,8 @@ class Application:
             group.create_task(self._measure("lock", self._lock_once(number), []))
 
     async def _lock_once(self, number: int) -> None:
-        async with self._etcd.lock(f"locks/{self._prefix}{number}", ttl=30):
-            pass
+        lock = await self._api.create(self._etcd.lock, f"locks/{self._prefix}{number}", ttl=30)
+        await self._api.enter_and_exit(lock)
 
     async def _make_calls(self, group: asyncio.TaskGroup) -> None:
         """Start each call when it is due, whether or not the earlier ones have ended."""
@@ -144,20 +150,20 @@ class Application:
             group.create_task(self._measure(kind, call, latencies))
 
     async def _call(self, kind: str, key: str) -> None:
-        cell = self._cell
-        etcd = self._connect() if cell.new_client_per_call else self._etcd
+        cell, api = self._cell, self._api
+        etcd = await api.connect() if cell.new_client_per_call else self._etcd
         try:
             if kind == "put":
                 is_watched = self._reader is not None
-                await etcd.put(key, self._value)
+                await api.call(etcd.put, key, self._value)
                 if is_watched:
                     self._own_writes[key.encode()] = now()
             else:
                 key = self._first_key if cell.value_bytes > 1 else key
-                await etcd.get(key, serializable=cell.serializable_reads)
+                await api.call(etcd.get, key, serializable=cell.serializable_reads)
         finally:
             if etcd is not self._etcd:
-                await etcd.close(timeout=0)
+                await api.call(etcd.close, timeout=0)
 
     async def _measure(self, kind: str, call: Awaitable[None], latencies: list[float]) -> None:
         started = now()
@@ -183,5 +189,3 @@ class Application:
                 tally.event_delays.append(max(received[key] - acknowledged, 0))
             else:
                 tally.lost_events += 1
-        if self._reader is not None:
-            self._reader.cancel()

@@ -42,6 +42,10 @@ class Cell:
     """Whether each member has a zone, and the clients are in the follower's."""
     prepare: Sequence[Script] = ()
     """Steps that finish before the clients start."""
+    aims_at: str = ""
+    """A streaming method. The member that serves most of these streams becomes the follower."""
+    stops_gracefully: bool = False
+    """Whether a member stops, and so waits for its clients' streams."""
 
     # The load
     clients: int = 1
@@ -57,3 +61,10 @@ class Cell:
     """Whether the clients start during the measurement, instead of before it."""
     event_rate: float = 0
     """Puts per second that another client makes for all watches to see."""
+    blocking: bool = False
+    """Whether the clients are ``Client``s, with a thread per call, instead of ``AsyncClient``s."""
+
+    @property
+    def shares_cluster(self) -> bool:
+        """Whether the tested client and the baseline leave each other's results alone."""
+        return not (self.slowdown or self.aims_at or self.stops_gracefully)

@@ -26,6 +26,7 @@ throttle = partial(script, faults.throttle)
 transfers = partial(script, faults.transfers)
 
 KIB: Final = 1024
+WATCH, KEEP_ALIVE = "Watch", "LeaseKeepAlive"
 ONE_ADDRESS: Final = Route.ONE_ADDRESS
 QUOTA: Final = throttle(ALL, 1, 0.1)
 HUNG_FOLLOWER: Final = inject(Kind.PAUSE, FOLLOWER)
@@ -35,6 +36,8 @@ HUNG_LEADER: Final = inject(Kind.PAUSE, LEADER)
 KILLED_LEADER: Final = inject(Kind.KILL, LEADER)
 FULL_RESTART: Final = inject(Kind.KILL, ALL, 1)
 ROLLING_RESTART: Final = script(faults.rolling_restart)
+_ROLLING: Final[dict[str, Any]] = {"seconds": 15, "stops_gracefully": True}
+LAGGING_FOLLOWER: Final = inject(Kind.DELAY, FOLLOWER, latency=3)
 NAT: Final = script(faults.drop_connections)
 RESET: Final = script(faults.reset_connections)
 REVOKE: Final = script(faults.revoke_tokens)
@@ -139,43 +142,41 @@ _FAILOVER: Final = (
     *_busy_and_quiet("hung, 1 address", HUNG_FOLLOWER, route=ONE_ADDRESS),
     *_busy_and_quiet("partitioned, 1 address", PARTITIONED_FOLLOWER, route=ONE_ADDRESS),
     *_busy_and_quiet("killed leader, 1 address", KILLED_LEADER, route=ONE_ADDRESS, seconds=6),
-    *_busy_and_quiet("hung follower, DNS name", HUNG_FOLLOWER, route=Route.DNS_NAME),
+    *_busy_and_quiet("hung follower, DNS name", HUNG_FOLLOWER, route=Route.DNS_NAME, aims_at=WATCH),
     *_busy_and_quiet("paused leader", HUNG_LEADER),
     *_busy_and_quiet("partitioned leader", inject(Kind.PARTITION, LEADER)),
-    *_busy_and_quiet("rolling restart", ROLLING_RESTART),
+    *_busy_and_quiet("rolling restart", ROLLING_RESTART, **_ROLLING),
     *_busy_and_quiet("flapping follower", flap(Kind.PAUSE, 1.5, 1.5)),
     *_busy_and_quiet("slow follower link", round_trip(0.4, FOLLOWER)),
     *_busy_and_quiet("slow follower disk", inject(Kind.SLOW_DISK, FOLLOWER, latency=0.5)),
+    *_busy_and_quiet("lagging follower", LAGGING_FOLLOWER, aims_at=WATCH),
     _busy("black-holed follower", [BLACK_HOLE]),
     _busy("black-holed leader", [inject(Kind.BLACK_HOLE, LEADER)]),
     _busy("killed follower", [inject(Kind.KILL, FOLLOWER, 3)], seconds=6),
-    _busy("stopped leader", [inject(Kind.STOP, LEADER)], seconds=6),
+    _busy("stopped leader", [inject(Kind.STOP, LEADER)], seconds=6, stops_gracefully=True),
     _busy("leader transfers", [transfers(1)], seconds=6),
-    _busy("rolling restart, 1 address", [ROLLING_RESTART], route=ONE_ADDRESS),
+    _busy("rolling restart, 1 address", [ROLLING_RESTART], route=ONE_ADDRESS, **_ROLLING),
     _busy("hung follower, then leader", [inject(Kind.PAUSE, FOLLOWER, 4), after(6, HUNG_LEADER)]),
     _busy("freeze 3s, then hung follower", [freeze(3), after(4, HUNG_FOLLOWER)]),
 )
 
-_watchers = partial(Cell, clients=9, rate=0, event_rate=1, ttl=60, seconds=15)
-_LAG: Final = inject(Kind.DELAY, FOLLOWER, latency=3)
+_watchers = partial(Cell, clients=6, rate=0, event_rate=1, ttl=60, seconds=15, aims_at=WATCH)
 _WATCHES: Final = (
     _watchers("idle watch, hung", [HUNG_FOLLOWER]),
     _watchers("idle watch, partitioned", [PARTITIONED_FOLLOWER]),
     _watchers("idle watch, black hole", [BLACK_HOLE]),
-    _watchers("idle watch, hung leader", [HUNG_LEADER]),
+    _watchers("idle watch, hung leader", [HUNG_LEADER], aims_at=""),
     _watchers("idle watch, hung, 1 address", [HUNG_FOLLOWER], route=ONE_ADDRESS),
-    _watchers("idle watch, rolling restart", [ROLLING_RESTART]),
-    _watchers("idle watch, lagging", [_LAG], seconds=40),
-    _watchers("idle watch, lagging, 1 address", [_LAG], seconds=40, route=ONE_ADDRESS),
-    _watchers("idle watch, slow disk", [inject(Kind.SLOW_DISK, FOLLOWER, latency=2)], seconds=40),
-    _watchers("watch and calls, lagging", [_LAG], clients=6, rate=1),
+    _watchers("idle watch, rolling restart", [ROLLING_RESTART], **_ROLLING),
+    _watchers("idle watch, lagging", [LAGGING_FOLLOWER], seconds=40),
+    _watchers("idle watch, lagging, 1 address", [LAGGING_FOLLOWER], seconds=40, route=ONE_ADDRESS),
 )
 
-# The second fault strikes while the renewals are still catching up with the freeze.
-_holders = partial(Cell, clients=9, rate=0, ttl=10, seconds=22)
+_holders = partial(Cell, clients=9, rate=0, ttl=10, seconds=22, aims_at=KEEP_ALIVE)
 _LEASES: Final = (
     _holders("lease, hung", [HUNG_FOLLOWER], ttl=5, seconds=10),
-    _holders("lease, hung leader", [HUNG_LEADER], ttl=5, seconds=10),
+    _holders("lease, hung leader", [HUNG_LEADER], ttl=5, seconds=10, aims_at=""),
+    # The second fault strikes before a client has recovered from the freeze
     _holders("lease, freeze, hung", [freeze(5), after(5.5, HUNG_FOLLOWER)]),
     _holders(
         "lease, freeze, hung, 1 address", [freeze(5), after(5.5, HUNG_FOLLOWER)], route=ONE_ADDRESS
@@ -245,7 +246,7 @@ _PASSWORDS: Final = (
     _users("password, login stuck, 1 address", [HUNG_FOLLOWER, REVOKE], route=ONE_ADDRESS),
     _users("password, start, partitioned", [PARTITIONED_FOLLOWER], starts_late=True),
     _users("password, slow logins", [REVOKE], slowdown=20),
-    _users("password, rolling restart", [ROLLING_RESTART]),
+    _users("password, rolling restart", [ROLLING_RESTART], **_ROLLING),
 )
 
 _large_fleet = partial(

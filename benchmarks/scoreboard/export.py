@@ -1,9 +1,9 @@
 """The results as a JSON file."""
 
 import json
-from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import Any
 
 from ...base import __version__
 from ...client.endpoints import PathLike
@@ -11,17 +11,28 @@ from ...client.errors import ConfigError
 from .scores import Score, Side
 
 
-def write_scores(
-    path: PathLike, scores: Sequence[Score], *, seeds: Sequence[int], policy: str
-) -> None:
-    """Write a run's results. The settings are left out, because their metadata may be secret."""
-    cells = [asdict(score) | {"losses": score.losses} for score in scores]
-    document = {"version": __version__, "policy": policy, "seeds": list(seeds), "cells": cells}
-    Path(path).write_text(json.dumps(document, indent=1) + "\n", "utf-8")
+@dataclass(frozen=True)
+class Results:
+    """A run of the scoreboard. It leaves out the settings, whose metadata may be secret."""
+
+    policy: str
+    seeds: list[int]
+    blocking: bool
+    scores: list[Score]
+
+    def write(self, path: PathLike) -> None:
+        document = {
+            "version": __version__,
+            "policy": self.policy,
+            "seeds": self.seeds,
+            "blocking": self.blocking,
+            "cells": [asdict(score) | {"losses": score.losses} for score in self.scores],
+        }
+        Path(path).write_text(json.dumps(document, indent=1) + "\n", "utf-8")
 
 
-def read_scores(path: PathLike) -> tuple[list[Score], list[int]]:
-    """Return the scores and the seeds in a file from :func:`write_scores`.
+def read_results(path: PathLike) -> Results:
+    """Read a file that :meth:`Results.write` wrote.
 
     Raises:
         ConfigError: The file has another format.
@@ -29,11 +40,11 @@ def read_scores(path: PathLike) -> tuple[list[Score], list[int]]:
     """
     try:
         document = json.loads(Path(path).read_bytes())
-        scores = []
-        for cell in document["cells"]:
-            del cell["losses"]
-            sides = {name: cell[name] and Side(**cell[name]) for name in ("tested", "baseline")}
-            scores.append(Score(**cell | sides))
-        return scores, list(document["seeds"])
+        scores = [_score(**cell) for cell in document["cells"]]
+        return Results(document["policy"], list(document["seeds"]), document["blocking"], scores)
     except (ValueError, LookupError, TypeError) as error:
         raise ConfigError("--compare", f"{path} is not a file that --json wrote") from error
+
+
+def _score(tested: Any, baseline: Any, losses: object, **others: Any) -> Score:
+    return Score(tested=tested and Side(**tested), baseline=baseline and Side(**baseline), **others)

@@ -49,6 +49,15 @@ class Scene:
         self.bystander = followers[-1]
         """The follower that only cluster-wide faults strike."""
 
+    async def aim_at(self, member: SimulatedMember) -> None:
+        """Make a member the follower that faults strike."""
+        if member is self.leader:
+            await self.cluster.move_leader(self.follower)
+            self.leader = self.follower
+        elif member is self.bystander:
+            self.bystander = self.follower
+        self.follower = member
+
     def members(self, target: str) -> list[SimulatedMember]:
         """Return the members that have a role now."""
         if target == LEADER:
@@ -96,12 +105,15 @@ async def inject(
 async def _hold(
     scene: Scene, members: Sequence[SimulatedMember], fault: Fault, seconds: float
 ) -> None:
+    async def begin(name: str) -> None:
+        with suppress(LocalMemberError):  # a stopping member was killed after the grace period
+            await scene.faults.inject(name, fault)
+
     injected = []
     try:
         for member in members:
             injected.append(member.name)
-            with suppress(LocalMemberError):  # a stopping member was killed after the grace period
-                await scene.faults.inject(member.name, fault)
+            await asyncio.shield(begin(member.name))  # the repair waits for a stop in progress
         await (asyncio.Event().wait() if seconds == inf else asyncio.sleep(seconds))
     finally:
         for name in injected:
@@ -233,10 +245,10 @@ async def distances(scene: Scene, *, follower: float, leader: float, bystander: 
 
 
 async def bandwidth(scene: Scene, target: str, bytes_per_second: float) -> None:
-    """Limit each link between the clients and some members."""
-    for member in scene.members(target):
+    """Limit each link between the clients and some members, or their proxies."""
+    for server in scene.proxies or scene.members(target):
         for host in scene.hosts:
-            scene.cluster.limit_bandwidth(host, member, bytes_per_second)
+            scene.cluster.limit_bandwidth(host, server, bytes_per_second)
 
 
 async def drop_connections(scene: Scene) -> None:

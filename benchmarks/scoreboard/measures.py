@@ -28,8 +28,9 @@ class Tally:
     lost_leases: int = 0
     """It includes held locks, and leases that a client could not get."""
     rpcs: Counter[str] = field(default_factory=Counter)
-    remote_reads: list[bool] = field(default_factory=list)
-    """With named zones, whether each read that a member received came from another zone."""
+    local_reads: int = 0
+    remote_reads: int = 0
+    """With named zones, the reads that the members in other zones received."""
     messages: int = 0
     transferred_bytes: int = 0
     new_connections: int = 0
@@ -60,8 +61,8 @@ class Tally:
         if self.event_delays:
             found["event_mean_seconds"] = fmean(self.event_delays)
             found["event_p99_seconds"] = _quantile(self.event_delays, 0.99)
-        if self.remote_reads:
-            found["remote_reads_percent"] = 100 * fmean(self.remote_reads)
+        if zoned_reads := self.local_reads + self.remote_reads:
+            found["remote_reads_percent"] = 100 * self.remote_reads / zoned_reads
         return found | {
             "lost_leases": self.lost_leases,
             "lost_events": self.lost_events,

@@ -6,9 +6,9 @@ import traceback
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import AbstractContextManager, ExitStack, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
-from itertools import islice, product
+from itertools import islice
 from typing import Final, TypeAlias
 
 from .cell import Cell
@@ -28,6 +28,7 @@ def run_cells(
     *,
     seeds: Sequence[int] = (1,),
     baseline: bool = True,
+    blocking: bool = False,
     jobs: int = 1,
     patch: Patch = nullcontext,
 ) -> list[Score]:
@@ -43,12 +44,21 @@ def run_cells(
             the timeout.
         seeds: The seeds whose counts are added up.
         baseline: Whether to run the baseline too. Without it, no cell is lost.
+        blocking: Whether to use ``Client`` instead of ``AsyncClient``.
         jobs: The number of processes. With 1, everything runs in this one.
         patch: Returns a context manager, which is entered around each simulation in the process
             that runs it. With several jobs, it and the settings must be picklable.
     """
     return list(
-        stream_scores(cells, settings or {}, seeds=seeds, baseline=baseline, jobs=jobs, patch=patch)
+        stream_scores(
+            cells,
+            settings or {},
+            seeds=seeds,
+            baseline=baseline,
+            blocking=blocking,
+            jobs=jobs,
+            patch=patch,
+        )
     )
 
 
@@ -58,12 +68,14 @@ def stream_scores(
     *,
     seeds: Sequence[int],
     baseline: bool,
+    blocking: bool,
     jobs: int,
     patch: Patch = nullcontext,
 ) -> Iterator[Score]:
     """Yield the scores of :func:`run_cells` in order, each as soon as it is known."""
     sides = [settings, BASELINE] if baseline else [settings]
-    run, work = partial(_run, sides, patch), list(product(cells, seeds))
+    run = partial(_run, sides, patch)
+    work = [(replace(cell, blocking=blocking), seed) for cell in cells for seed in seeds]
     with ExitStack() as stack:
         if jobs > 1:
             # Ctrl-C reaches the workers too, but only this process reports it

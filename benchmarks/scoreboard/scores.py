@@ -35,7 +35,7 @@ class Score:
 
     @property
     def title(self) -> str:
-        return f"{self.name} {self.timeout:g}s"
+        return f"{self.name} (timeout {self.timeout:g}s)"
 
     @property
     def losses(self) -> list[str]:

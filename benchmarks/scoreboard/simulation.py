@@ -8,17 +8,18 @@ from itertools import count
 from random import Random
 from typing import Any, Final, TypeAlias
 
-from ...client.aio.client import AsyncClient
 from ...client.config import Config
 from ...client.endpoints import Endpoint
 from ...client.errors import EtcdError
 from ...server_stub.simulation.capacity import Capacity
 from ...server_stub.simulation.cluster import SimulatedCluster
+from ...server_stub.simulation.grpc_balancer import SimulatedGrpcBalancer
 from ...server_stub.simulation.host import SimulatedHost
 from ...server_stub.simulation.runner import simulate
 from ..failover.simulated import quiet_and_seeded
-from .application import SHARED_PREFIX, Application, now, sleep_until
+from .application import SHARED_PREFIX, WARM_UP_SECONDS, Application, now, sleep_until
 from .cell import Cell, Route
+from .client_api import ClientApi
 from .faults import PASSWORD, ROOT, USER, Scene
 from .measures import Tally
 
@@ -35,16 +36,20 @@ _DEADLINE_SECONDS: Final = 600.0
 def simulate_cell(cell: Cell, sides: Sequence[Settings], seed: int) -> list[Tally]:
     """Run the cell's clients once with each of the settings, and return the counts of each.
 
-    The sides share a cluster, and so its pauses and elections, unless they would compete for the
-    members' CPU.
+    If possible, the sides share a cluster, and so its pauses and elections.
     """
-    clusters = [[each] for each in sides] if cell.slowdown else [list(sides)]
+    clusters = [sides] if cell.shares_cluster else [[each] for each in sides]
+    replay = f'your command with --only "{cell.name}" --seed {seed}'
     tallies = []
     for together in clusters:
         with quiet_and_seeded(seed):
             scenario = partial(_measure, cell, together)
             tallies += simulate(
-                scenario, seed=seed, size=cell.size, deadline_seconds=_DEADLINE_SECONDS
+                scenario,
+                seed=seed,
+                size=cell.size,
+                deadline_seconds=_DEADLINE_SECONDS,
+                replay=replay,
             )
     return tallies
 
@@ -64,6 +69,9 @@ async def _measure(
     began = now() + START_SECONDS
     shared_writes: dict[bytes, float] = {}
     applications = [task for side in sides for task in side.start(began, shared_writes)]
+    if cell.aims_at:
+        await sleep_until(began - WARM_UP_SECONDS)
+        await scene.aim_at(max(cluster, key=lambda each: each.received().rpcs[cell.aims_at]))
     await sleep_until(began)
 
     if cell.slowdown:
@@ -82,8 +90,8 @@ async def _measure(
         await asyncio.wait(applications, timeout=DRAIN_SECONDS)
         for fault in faults:
             fault.cancel()
-    clients = await asyncio.gather(*applications)
-    await asyncio.gather(*(each.close(timeout=0) for each in clients))
+    finished = await asyncio.gather(*applications)
+    await asyncio.gather(*(each.close() for each in finished))
     return [side.tally for side in sides]
 
 
@@ -146,14 +154,14 @@ class _Side:
 
     def start(
         self, began: float, shared_writes: dict[bytes, float]
-    ) -> list[asyncio.Task[AsyncClient]]:
-        connect = partial(AsyncClient, config=self._config)
+    ) -> list[asyncio.Task[Application]]:
+        api = ClientApi(self._config, self._host, blocking=self._cell.blocking)
         tasks = []
         for number in range(self._cell.clients):
             prefix = f"{self._number}/{number}/"
             random = Random(f"{self._scene.cluster.seed} {number}")
             application = Application(
-                self._cell, connect, prefix, random, began, shared_writes, self.tally
+                self._cell, api, prefix, random, began, shared_writes, self.tally
             )
             tasks.append(self._host.create_task(application.run()))
         return tasks
@@ -161,17 +169,23 @@ class _Side:
     def start_counting(self) -> None:
         self._received = self._scene.cluster.received(self._sender)
         self._local_reads = self._count_local_reads()
+        self._connections = self._count_connections()
         self._bytes = self._count_bytes()
 
     def stop_counting(self) -> None:
         tally, added = self.tally, self._scene.cluster.received(self._sender) - self._received
         tally.rpcs, tally.messages = added.rpcs, added.messages
-        tally.new_connections = added.connections
+        tally.new_connections = self._count_connections() - self._connections
         tally.open_connections = sum(each.startswith("socket") for each in self._host.resources())
         tally.transferred_bytes = self._count_bytes() - self._bytes
         if self._cell.names_zones:
-            local = self._count_local_reads() - self._local_reads
-            tally.remote_reads = [False] * local + [True] * (added.rpcs["Range"] - local)
+            tally.local_reads = self._count_local_reads() - self._local_reads
+            tally.remote_reads = added.rpcs["Range"] - tally.local_reads
+
+    def _count_connections(self) -> int:
+        if isinstance(self._sender, SimulatedGrpcBalancer):  # the members see only its own
+            return self._sender.accepted_connections
+        return self._scene.cluster.received(self._sender).connections
 
     def _count_local_reads(self) -> int:
         return self._scene.follower.received(self._sender).rpcs["Range"]

@@ -175,7 +175,8 @@ def failover(config: str | None, output: Path | None, print_scenario: bool, **op
     "--seeds", default=1, metavar="COUNT", show_default=True, help="Seeds to add up for each cell."
 )
 @click.option("--jobs", default=1, metavar="COUNT", show_default=True, help="Processes to use.")
-@click.option("--no-baseline", is_flag=True, help="Skip round robin, which halves the run time.")
+@click.option("--no-baseline", is_flag=True, help="Skip round robin, to save time.")
+@click.option("--blocking", is_flag=True, help="Test Client instead of AsyncClient. Takes longer.")
 @click.option(
     "--json",
     "json_file",
@@ -209,14 +210,14 @@ def scoreboard(config: str | None, balancer: str | None, **options: Any) -> int:
     config = _client_config(config)
     with _bench_extra():
         from ...benchmarks.failover.clients import selected_policy
-        from ...benchmarks.scoreboard.command import run_command, tested_settings
+        from ...benchmarks.scoreboard.command import run_command, tested_client
         from ...server_stub import process  # noqa: F401 - fails here, not in each cell
     allow_local_import(balancer)
     allow_local_import(config and selected_policy(config))
     with _policy_traceback():
-        settings = tested_settings(config, balancer)
+        client = tested_client(config, balancer)
     with interrupt_on_shutdown():
-        return run_command(settings, **options)
+        return run_command(client, **options)
 
 
 def _client_config(config: str | None) -> str | None:
