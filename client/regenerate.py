@@ -36,16 +36,12 @@ CODE: Final = {
     "Iterable[KeyLike] | Iterable[KeyLike]": "Iterable[KeyLike]",
     "KeyLike]]\n        | Iterable[tuple[KeyLike, KeyLike]]": "KeyLike]]",
     "KeyLike]] | Iterable[tuple[KeyLike, KeyLike]]": "KeyLike]]",
-    "Awaitable[bool]": "bool",
-    "Awaitable[Leadership]": "Leadership",
-    "Awaitable[None]": "None",
-    "Awaitable[Outcome]": "Outcome",
-    "Awaitable[T]": "T",
-    "Awaitable[TxnResult]": "TxnResult",
-    "Awaitable[object]": "object",
     "self._runtime.abandon()": "self._runtime.abandon(lambda: self.close(timeout=0))",
 }
 """Code that differs."""
+
+AWAITABLE: Final = re.compile(r"\bAwaitable\[(\w+)\]")
+"""The type of something to await, which becomes the type of its result."""
 
 DOCS: Final = {
     "async with ": "with ",
@@ -81,6 +77,7 @@ def generate() -> dict[str, str]:
         for name, made in _modules(root / "sync").items():
             for old, new in CODE.items():
                 made = made.replace(old, new)
+            made = AWAITABLE.sub(r"\1", made)
             made = HEAD.format(name=name) + _with_docs(made, classes) + TAIL
             (root / "sync" / f"{name}.py").write_text(made)
         _format(root / "sync")
@@ -100,20 +97,15 @@ def _modules(client: Path) -> dict[str, str]:
 def _with_docs(text: str, classes: list[str]) -> str:
     """Adapt the docstrings to the blocking client."""
     lines = text.splitlines(keepends=True)
-    docstrings = filter(None, map(_docstring, ast.walk(ast.parse(text))))
+    docstrings = [
+        node.body[0]
+        for node in ast.walk(ast.parse(text))
+        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef) and ast.get_docstring(node)
+    ]
     for docstring in sorted(docstrings, key=lambda node: node.lineno, reverse=True):
         span = slice(docstring.lineno - 1, docstring.end_lineno)
         lines[span] = [_adapted("".join(lines[span]), classes)]
     return "".join(lines)
-
-
-def _docstring(node: ast.AST) -> ast.Expr | None:
-    if not isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef) or not node.body:
-        return None
-    first = node.body[0]
-    if not isinstance(first, ast.Expr) or not isinstance(first.value, ast.Constant):
-        return None
-    return first if isinstance(first.value.value, str) else None
 
 
 def _adapted(docstring: str, classes: list[str]) -> str:
