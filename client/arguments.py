@@ -13,7 +13,7 @@ from datetime import timedelta
 from functools import partial, wraps
 from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from numbers import Real
-from typing import Any, Final, NoReturn, TypeAlias, cast
+from typing import Any, Final, TypeAlias, cast
 
 from google.protobuf.message import Message
 
@@ -27,6 +27,7 @@ Ttl: TypeAlias = int | float | timedelta
 INT64_MIN: Final = -(2**63)
 INT64_MAX: Final = 2**63 - 1
 TOKEN_FORMAT: Final = "a token must be a non-empty ASCII string without spaces"
+_SURROGATE: Final = re.compile(r"[\ud800-\udfff]")
 
 
 def whole_number(field: str, value: Any, minimum: int, maximum: int | None = None) -> int:
@@ -110,14 +111,7 @@ def in_seconds(value: Any) -> Any:
 
 def seconds(field: str, value: Any, *, or_zero: bool = False) -> float | None:
     """Validate a positive duration or None. Values too large for a float become ``math.inf``."""
-    if value is None:
-        return None
-    number = in_seconds(value)
-    is_number = issubclass(type(number), Real) and type(number) is not bool
-    if not is_number or not (number > 0 or (or_zero and number == 0)):
-        sign = "non-negative" if or_zero else "positive"
-        raise InvalidArgument(f"{field} must be a {sign} number of seconds; got {value!r}")
-    return float(number) if number <= sys.float_info.max else math.inf
+    return None if value is None else required_seconds(field, value, or_zero=or_zero)
 
 
 def whole_seconds(field: str, value: Any, minimum: int, maximum: int) -> int:
@@ -135,10 +129,12 @@ def whole_seconds(field: str, value: Any, minimum: int, maximum: int) -> int:
 
 def required_seconds(field: str, value: Any, *, or_zero: bool = False) -> float:
     """Validate a duration as :func:`seconds` does, but reject None."""
-    checked = seconds(field, value, or_zero=or_zero)
-    if checked is None:
-        raise InvalidArgument(f"{field} must be a number of seconds; got None")
-    return checked
+    number = in_seconds(value)
+    is_number = issubclass(type(number), Real) and type(number) is not bool
+    if not is_number or not (number > 0 or (or_zero and number == 0)):
+        sign = "non-negative" if or_zero else "positive"
+        raise InvalidArgument(f"{field} must be a {sign} number of seconds; got {value!r}")
+    return float(number) if number <= sys.float_info.max else math.inf
 
 
 def wait_seconds(field: str, value: Any) -> float:
@@ -146,8 +142,7 @@ def wait_seconds(field: str, value: Any) -> float:
     number = in_seconds(value)
     if isinstance(number, Real) and not isinstance(number, bool) and number <= 0:
         return 0.0
-    checked = seconds(field, value)
-    return math.inf if checked is None else checked
+    return math.inf if value is None else required_seconds(field, value)
 
 
 def flag(field: str, value: Any) -> bool:
@@ -159,13 +154,7 @@ def flag(field: str, value: Any) -> bool:
 
 def is_text(value: Any) -> bool:
     """Return whether the value is a str that UTF-8 can encode, so one without lone surrogates."""
-    if not isinstance(value, str):
-        return False
-    try:
-        value.encode()
-    except UnicodeEncodeError:
-        return False
-    return True
+    return isinstance(value, str) and _SURROGATE.search(value) is None
 
 
 def checks_arguments[**P, T](build: Callable[P, T]) -> Callable[P, T]:
@@ -176,17 +165,11 @@ def checks_arguments[**P, T](build: Callable[P, T]) -> Callable[P, T]:
         try:
             return build(*args, **kwargs)
         except (TypeError, ValueError) as error:
-            raise_misuse(error)
+            if error.__traceback__ and error.__traceback__.tb_next:
+                raise_as_misuse(error)
+            raise  # from the call itself: the arguments do not fit the signature
 
     return wrapper
-
-
-def raise_misuse(error: Exception) -> NoReturn:
-    """Raise what an operation raised before its first step, as InvalidArgument if it is misuse."""
-    within = error.__traceback__ and error.__traceback__.tb_next
-    if within is None:  # raised by the call itself: the arguments do not fit the signature
-        raise error
-    raise_as_misuse(error)
 
 
 def bare_token(text: str) -> str:

@@ -1,8 +1,6 @@
 """A client's settings as one validated, immutable object. ``config_sources`` reads them."""
 
-import math
 import os
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field, fields, replace
@@ -21,7 +19,7 @@ from typing import (
     get_args,
 )
 
-from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_async, is_text, is_token
+from .arguments import TOKEN_FORMAT, Duration, is_async, is_text, is_token, required_seconds
 from .config_sources.precedence import (
     PASSWORD_SETTINGS,
     citing,
@@ -373,10 +371,7 @@ def is_omitted(config: Config, name: str) -> bool:
 def with_full_paths(config: Config) -> Config:
     """Return the settings that a client uses internally. ``client.config`` stays as written."""
     paths: dict[str, Any] = full_pem_paths(config)
-    endpoints = tuple(map(resolve_endpoint, config.endpoints))
-    if not paths and all(new is old for new, old in zip(endpoints, config.endpoints, strict=True)):
-        return config
-    return replace(config, endpoints=endpoints, **paths)
+    return replace(config, endpoints=tuple(map(resolve_endpoint, config.endpoints)), **paths)
 
 
 def without_secrets(settings: Mapping[str, Any]) -> dict[str, Any]:
@@ -504,12 +499,9 @@ def _seconds(name: str, value: Any) -> float | None:
     if name in OPTIONAL_DURATIONS and (value is None or is_off(value)):
         return None
     try:
-        number = parse_duration(value) if isinstance(value, str) else in_seconds(value)
+        return required_seconds(name, parse_duration(value) if isinstance(value, str) else value)
     except ValueError as error:
-        raise ConfigError(name, str(error)) from None
-    if isinstance(number, bool) or not isinstance(number, int | float) or not number > 0:
-        raise ConfigError(name, f"must be a positive number of seconds; got {value!r}")
-    return float(number) if number <= sys.float_info.max else math.inf
+        raise ConfigError(name, str(error).removeprefix(f"{name} ")) from None
 
 
 def parse_cluster_id(value: Any) -> int | None:
@@ -527,9 +519,8 @@ def parse_cluster_id(value: Any) -> int | None:
 
 
 def _check_policy(value: Any) -> None:
-    if isinstance(value, str):
-        return
-    if not isinstance(value, BalancingPolicy):
+    # A name is checked first, so that it does not resolve the lazy import
+    if not isinstance(value, str) and not isinstance(value, BalancingPolicy):
         problem = f"must be a policy's name or a BalancingPolicy; got {value!r}"
         raise ConfigError("balancer", problem)
 

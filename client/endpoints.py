@@ -168,15 +168,12 @@ def full_pem_paths(settings: Any) -> dict[str, str]:
 
 def resolve_endpoint(endpoint: Endpoint) -> Endpoint:
     """Return an endpoint with the same URL that no longer depends on the working directory."""
-    changes: dict[str, object] = {}
-    if endpoint.tls is not None and (paths := full_pem_paths(endpoint.tls)):
-        changes["tls"] = replace(endpoint.tls, **paths)
+    resolved = copy(endpoint)
+    if endpoint.tls is not None:
+        object.__setattr__(resolved, "tls", replace(endpoint.tls, **full_pem_paths(endpoint.tls)))
     path = endpoint.url.partition("://")[2]
     if endpoint.url.startswith(_UNIX) and not (endpoint._socket or path.startswith(("/", "\0"))):
-        changes["_socket"] = full_path(path)
-    resolved = copy(endpoint) if changes else endpoint
-    for name, value in changes.items():
-        object.__setattr__(resolved, name, value)
+        object.__setattr__(resolved, "_socket", full_path(path))
     return resolved
 
 
