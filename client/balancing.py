@@ -16,7 +16,7 @@ from tenacity.wait import wait_base
 
 from .. import balancers
 from ..balancers.adapter import is_request_aware
-from ..balancers.api import Balancer, Omitted
+from ..balancers.api import Balancer
 from .error_handler.backoff import Backoff, FailoverPace, NoBackoff, QuorumBackoff
 from .error_handler.classification import Cause
 from .error_handler.decision import (
@@ -84,9 +84,6 @@ def as_wait_strategy(rule: RetryRule) -> Wait:
     )
 
 
-_SHARE_OF_TABLE: Final = Omitted(1.0)
-
-
 @dataclass(frozen=True, repr=False)
 class BalancingPolicy:
     """A complete balancing policy.
@@ -102,11 +99,11 @@ class BalancingPolicy:
     """The error handler's decision for each kind of failure."""
     retry_rule: Callable[[Backoff], RetryRule]
     """Builds the retry rule from the client's backoff settings."""
-    first_attempt_share: float = _SHARE_OF_TABLE
+    first_attempt_share: float = cast("float", None)  # always a number after __post_init__
     """The largest share of a call's timeout before a retry races an idempotent call's attempt.
 
-    With 1, only an attempt that has failed is retried. If it is omitted, the table decides: 0.4
-    for ``HEALTH_AWARE_TABLE`` and 1 for the other built-in tables.
+    With 1, only an attempt that has failed is retried. None takes the table's share: 0.4 for
+    ``HEALTH_AWARE_TABLE`` and 1 for the other built-in tables.
     """
     name: str = ""
     """The name in messages. It defaults to the name of ``balancer``."""
@@ -119,7 +116,7 @@ class BalancingPolicy:
             raise ConfigError("table", f"must be an ErrorTable; got {self.table!r}")
         if missing := [cause.name for cause in Cause if cause not in self.table.rows]:
             raise ConfigError("table", f"has no row for {', '.join(missing)}")
-        if isinstance(self.first_attempt_share, Omitted):
+        if self.first_attempt_share is None:
             object.__setattr__(self, "first_attempt_share", self.table.first_attempt_share)
         share = self.first_attempt_share
         if isinstance(share, bool) or not isinstance(share, int | float) or not 0 < share <= 1:

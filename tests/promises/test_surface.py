@@ -29,6 +29,7 @@ CHANGED_NAMES = [
     "etcd_pinwheel.AsyncNamespace.once: every was 'day' by default, is None",
     "etcd_pinwheel.AsyncNamespace.queue: retry_delay was 0 by default, is None",
     "etcd_pinwheel.AsyncReleases.widen_trial: percent was 100 by default, is None",
+    "etcd_pinwheel.BalancingPolicy.(): first_attempt_share was 1.0 by default, is None",
     "etcd_pinwheel.EmptyConfigWarning is missing",
     "etcd_pinwheel.InsecurePasswordWarning is missing",
     "etcd_pinwheel.Namespace.once: every was 'day' by default, is None",

@@ -46,7 +46,7 @@ assert init.call_args.args[0] is endpoint
 
 @pytest.mark.parametrize(
     "options",
-    [Config(), Config(timeout="500ms", balancer_options={"silence": 1}), HealthAwareOptions()],
+    [Config(), Config(timeout="500ms", balancer_options={"hedge_ratio": 1}), HealthAwareOptions()],
     ids=["Config", "Config with options", "HealthAwareOptions"],
 )
 def test_a_strict_serializer_accepts_the_options(options):
@@ -61,4 +61,4 @@ def test_no_default_is_a_disguised_number_or_string():
         if isinstance(field.default, int | float | str)
         and type(field.default).__module__ != "builtins"
     }
-    assert disguised == {"first_attempt_share"}, "BalancingPolicy's constructor replaces that one"
+    assert not disguised

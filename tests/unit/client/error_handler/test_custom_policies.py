@@ -178,11 +178,12 @@ def test_a_config_with_a_name_loads_no_policy() -> None:
     ("table", "arguments", "share"),
     [
         (HEALTH_AWARE_TABLE, {}, 0.4),
+        (HEALTH_AWARE_TABLE, {"first_attempt_share": None}, 0.4),
         (replace(HEALTH_AWARE_TABLE, streams_fail_over=False), {}, 0.4),
         (HEALTH_AWARE_TABLE, {"first_attempt_share": 1.0}, 1.0),
         (ROUND_ROBIN_TABLE, {}, 1.0),
     ],
 )
-def test_the_table_supplies_an_omitted_first_attempt_share(table, arguments, share):
+def test_the_table_supplies_the_default_first_attempt_share(table, arguments, share):
     policy = BalancingPolicy(ROTATION.balancer, table, ROTATION.retry_rule, **arguments)
     assert policy.first_attempt_share == share
