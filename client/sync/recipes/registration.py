@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from types import TracebackType
 from typing import Any, Final, Self
 
+from ....base.warning import warn
 from ...arguments import Duration, Ttl, flag, required_seconds
 from ...error_handler.retry_modes import is_outage
 from ...errors import EtcdError, InvalidArgument
@@ -29,7 +30,6 @@ from ...runtime.waiting import (
     sleep,
     undone_by,
 )
-from ...runtime.warning import warn
 from ..recipe_core import RecipeCore, endpoint_urls
 from .presence import Entries, Presence
 

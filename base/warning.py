@@ -4,7 +4,7 @@ import os
 import warnings
 from typing import Final
 
-_PACKAGE_DIRECTORY: Final = os.path.dirname(os.path.dirname(os.path.dirname(__file__))) + os.sep
+_PACKAGE_DIRECTORY: Final = os.path.dirname(os.path.dirname(__file__)) + os.sep
 
 
 def warn(text: str, category: type[Warning]) -> None:
