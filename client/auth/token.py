@@ -26,11 +26,6 @@ MAX_RESEND_SECONDS: Final = 0.5
 MAX_REJECTION_SECONDS: Final = 10.0
 """The time limit for retrying token rejections, regardless of the request's timeout. By then,
 another token will not help."""
-MAX_REJECTION_GAP_SECONDS: Final = 2.5
-"""The most that the time between two rejections counts toward that limit. It exceeds a stream's
-backoff, so the rest was an outage, which says nothing about the tokens."""
-MAX_LOGIN_GAP_SECONDS: Final = 0.25
-"""The most that a login counts toward that limit. A slow one says nothing about the tokens."""
 RESPONSE_SECONDS: Final = 0.3
 """The minimum time that a member gets to check the token. A wrong verdict costs only a login."""
 ROUND_TRIPS: Final = 4
@@ -108,36 +103,26 @@ def reject_if_known(connection: Stub, token: Token | None) -> None:
 class TokenRejections:
     """The consecutive token rejections of one request or stream."""
 
+    max_gap_seconds: float = REPLICATION_SECONDS
+    """The longest backoff between two attempts. The rest of a longer gap was an outage or a slow
+    login, which says nothing about the tokens."""
     count: int = 0
     """The number of rejections of the current token."""
     _last_at: float | None = None
     _seconds: float = 0.0
-    _discarded: Token | None = None
 
-    def add(self, now: float, discarded: Token | None = None) -> bool:
-        """Record a rejection, and return whether to retry.
-
-        ``discarded`` is its token, if the client has given that up. Racing attempts may all carry
-        it, and their rejections say nothing about its successor.
-        """
-        is_known = discarded is not None and discarded is self._discarded
-        self._discarded = discarded or self._discarded
-        if self._last_at is not None and not is_known:
-            self._seconds += min(max(now - self._last_at, 0.0), MAX_REJECTION_GAP_SECONDS)
+    def add(self, now: float) -> bool:
+        """Record a rejection, and return whether to retry."""
+        if self._last_at is not None:
+            self._seconds += min(now - self._last_at, self.max_gap_seconds)
         self._last_at = now
         self.count += 1
         return self._seconds < MAX_REJECTION_SECONDS
 
-    def logged_in(self, seconds: float) -> None:
-        """Record that a new token has arrived, after a wait of this long."""
-        if self._last_at is not None:
-            self._last_at += max(seconds - MAX_LOGIN_GAP_SECONDS, 0.0)
-        self.count = 0
-
     @property
     def is_persistent(self) -> bool:
         """Whether the rejections have outlasted a login and the replication of its token."""
-        return self._seconds > MAX_REJECTION_GAP_SECONDS
+        return self._seconds > MAX_RESEND_SECONDS + REPLICATION_SECONDS
 
     @property
     def pause_seconds(self) -> float:

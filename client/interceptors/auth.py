@@ -8,7 +8,7 @@ from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
 from ..auth.login import Invoke, Login, NoToken
 from ..auth.session import OVERDUE_SECONDS
 from ..auth.sources import Password, PreissuedToken
-from ..auth.token import Token, TokenRejections, reject_if_known
+from ..auth.token import MAX_RESEND_SECONDS, Token, TokenRejections, reject_if_known
 from ..auth.token_check import TokenChecks
 from ..error_handler.classification import TOKEN_REJECTIONS, UNKNOWN_TOKEN
 from ..error_handler.decision import RetryDecision
@@ -140,7 +140,8 @@ class AuthInterceptor(Interceptor):
         state, now = self._tracker.state_of(call), call.clock()
         assert state.last is not None
         text, endpoint = state.last.text, call.subchannel.url
-        rejections = state.token_rejections = state.token_rejections or TokenRejections()
+        rejections = state.token_rejections or TokenRejections(MAX_RESEND_SECONDS)
+        state.token_rejections = rejections
         if token is None:
             is_rejected = text in TOKEN_REJECTIONS
         else:
@@ -151,8 +152,7 @@ class AuthInterceptor(Interceptor):
             return False
         if token is not None:
             self.invalidate(token, endpoint, text, now)
-        discarded = None if token is self._session.token else token
-        may_retry, delay = rejections.add(now, discarded), rejections.pause_seconds
+        may_retry, delay = rejections.add(now), rejections.pause_seconds
         if not may_retry or now + delay > call.deadline - MIN_ATTEMPT_SECONDS:
             if rejections.is_persistent or state.may_have_written:
                 return False
@@ -170,7 +170,7 @@ class AuthInterceptor(Interceptor):
             raise
         if isinstance(self._login.source, Password) and current is not token:
             state.tried.clear()  # the member that issued the token knows it, and may be any of them
-            rejections.logged_in(call.clock() - now - delay)
+            rejections.count = 0
         return True
 
 
