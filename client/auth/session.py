@@ -9,7 +9,7 @@ share the current login, and it outlives the call that started it. The client lo
 2. Once before a JWT expires, at the next *check*: a request that the client sends by itself, such
    as a health probe. Calls keep the old token meanwhile. Without checks, case 1 applies later.
 3. When a check has no token that its member accepts, because an idle client makes no calls. This
-   backs off, and stops while a fixed password is wrong.
+   happens at most once a minute, and not while a fixed password is wrong.
 4. While a password from a file or function is rejected after it has worked, and calls are waiting.
    The client keeps reading it. A changed password is sent at once, and the same one backs off.
 5. While a client with a certificate has no other way to learn that authentication has been enabled
@@ -20,7 +20,6 @@ rejects every request without a token. A new connection then has to log in for i
 """
 
 from dataclasses import dataclass, field
-from enum import Enum, auto
 from math import inf
 from typing import Final
 
@@ -43,21 +42,8 @@ BACKOFF_SHARE: Final = 0.1
 lease that is still alive."""
 OVERDUE_SECONDS: Final = 1.0
 """The age from which the calls that wait for a login ask whether it is stuck."""
-IDLE_FACTOR: Final = 10
-"""The factor for the backoff of a login that no call waits for."""
-
-
-class State(Enum):
-    """The state of a session."""
-
-    NONE = auto()
-    FETCHING = auto()
-    """A login is in flight, and calls wait for it."""
-    VALID = auto()
-    RENEWING = auto()
-    """A login is in flight, and calls use the old token."""
-    REJECTED = auto()
-    """The credentials were rejected, and no login has succeeded since."""
+CHECK_INTERVAL_SECONDS: Final = 60.0
+"""The minimum time between two logins that no call waits for."""
 
 
 @dataclass(eq=False)
@@ -95,18 +81,10 @@ class Session:
         self._rejection: _Rejection | None = None
         self._renew_below_seconds: float | None = None
         """The token's remaining lifetime for case 2, or None until a login has succeeded."""
-        self._first_try_at = self._last_try_at = -inf
-
-    def __repr__(self) -> str:
-        return f"<Session {self.state.name}>"
-
-    @property
-    def state(self) -> State:
-        if self.attempt is not None:
-            return State.FETCHING if self.token is None else State.RENEWING
-        if self._rejection is not None:
-            return State.REJECTED
-        return State.NONE if self.token is None else State.VALID
+        self._rejected_since = self._resend_at = -inf
+        """When the current password was first rejected, and when case 4 may send it again."""
+        self._check_login_at = -inf
+        """When case 3 may apply again."""
 
     @property
     def rotation(self) -> _Rejection | None:
@@ -141,11 +119,10 @@ class Session:
     def begin_for_check(self, now: float) -> Attempt | None:
         """Apply case 3."""
         with self._lock:
-            is_hopeless = self.state is State.REJECTED and not self._can_rotate
-            if self.attempt or is_hopeless or now < self._retry_at(IDLE_FACTOR):
+            is_hopeless = self._rejection is not None and not self._can_rotate
+            if self.attempt or is_hopeless or now < self._check_login_at:
                 return None
-            if self.rotation is None:  # or else sending the password advances the backoff
-                self._back_off(now, is_new_problem=now > self._retry_at(IDLE_FACTOR**2))
+            self._check_login_at = now + CHECK_INTERVAL_SECONDS
             return self._begin(now)
 
     def begin_while_disabled(self, now: float) -> Attempt | None:
@@ -158,7 +135,7 @@ class Session:
         with self._lock:
             if (rotation := self.rotation) is None or password != rotation.password:
                 self._rejection = None
-            elif now < self._retry_at():
+            elif now < self._resend_at:
                 raise rotation.error.with_traceback(None)
             else:
                 self._back_off(now)
@@ -167,14 +144,9 @@ class Session:
         self.attempt = Attempt(now, is_for_call=False)
         return self.attempt
 
-    def _back_off(self, now: float, *, is_new_problem: bool = False) -> None:
-        self._first_try_at, self._last_try_at = now if is_new_problem else self._first_try_at, now
-
-    def _retry_at(self, factor: float = 1) -> float:
-        if self._last_try_at == -inf:
-            return -inf
-        seconds = FIRST_BACKOFF_SECONDS + BACKOFF_SHARE * (self._last_try_at - self._first_try_at)
-        return self._last_try_at + factor * min(seconds, MAX_BACKOFF_SECONDS)
+    def _back_off(self, now: float) -> None:
+        seconds = FIRST_BACKOFF_SECONDS + BACKOFF_SHARE * (now - self._rejected_since)
+        self._resend_at = now + min(seconds, MAX_BACKOFF_SECONDS)
 
     # Results
 
@@ -182,7 +154,8 @@ class Session:
         """Record that a password is wrong."""
         with self._lock:
             if self._rejection is None:
-                self._back_off(now, is_new_problem=True)
+                self._rejected_since = now
+                self._back_off(now)
             error._is_rotating = self._can_rotate and self._renew_below_seconds is not None
             self._rejection = _Rejection(error, password, now)
             if self.is_disabled:  # calls must not continue as the user of a certificate

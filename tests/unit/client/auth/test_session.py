@@ -1,11 +1,9 @@
-"""The states of a session, its backoff, and the resends after a rejected token."""
-
-from itertools import pairwise
+"""The logins of a session, their backoff, and the resends after a rejected token."""
 
 import pytest
 
 from etcd_pinwheel import Unauthenticated
-from etcd_pinwheel.client.auth.session import Session, State
+from etcd_pinwheel.client.auth.session import Session
 from etcd_pinwheel.client.auth.sources import Password
 from etcd_pinwheel.client.auth.token import (
     MAX_REJECTION_SECONDS,
@@ -32,12 +30,10 @@ def reject(session):
 
 def test_one_login_is_in_flight_at_a_time():
     session = Session()
-    assert session.state is State.NONE
     attempt = session.begin_for_call(NOW)
-    assert session.state is State.FETCHING
     assert (session.begin_for_call(NOW), session.begin_for_check(NOW)) == (None, None)
     session.end(attempt, Token.of("t.1", NOW))
-    assert (session.state, session.begin_for_call(NOW)) == (State.VALID, None)
+    assert session.begin_for_call(NOW) is None
 
 
 def test_a_login_that_was_given_up_does_not_end_its_successor():
@@ -52,9 +48,9 @@ def test_a_token_is_renewed_once_before_it_expires_and_stays_in_use():
     token = log_in(session := Session())
     assert session.begin_before_expiry(61, NOW) is None
     attempt = session.begin_before_expiry(59, NOW)
-    assert (session.state, session.token) == (State.RENEWING, token)
+    assert session.token is token
     session.end(attempt, OSError())
-    assert (session.state, session.begin_before_expiry(58, NOW)) == (State.VALID, None)
+    assert session.begin_before_expiry(58, NOW) is None
 
 
 def test_a_late_rejection_does_not_discard_the_next_token():
@@ -68,7 +64,7 @@ def test_a_late_rejection_does_not_discard_the_next_token():
 def test_only_a_call_retries_a_wrong_fixed_password():
     log_in(session := Session())
     reject(session)
-    assert (session.state, session.begin_for_check(2 * NOW)) == (State.REJECTED, None)
+    assert session.begin_for_check(2 * NOW) is None
     assert session.begin_for_call(NOW)
 
 
@@ -82,14 +78,13 @@ def test_a_rotation_delays_only_the_rejected_password():
     assert session.rotation is None
 
 
-def test_logins_for_checks_back_off_and_start_over_after_a_quiet_period():
+def test_logins_for_checks_are_a_minute_apart():
     session, times = Session(), []
-    for now in (*range(300), *range(5000, 5010)):
+    for now in range(150):
         if attempt := session.begin_for_check(now):
             session.end(attempt, Token.of("t.1", now))
             times.append(now)
-    gaps = [later - earlier for earlier, later in pairwise(times)]
-    assert (gaps[:6], gaps[-1]) == ([5, 10, 20, 40, 80, 80], 5)
+    assert times == [0, 60, 120]
 
 
 def test_a_new_token_may_be_unknown_to_a_member_that_has_not_accepted_it() -> None:
