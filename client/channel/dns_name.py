@@ -21,6 +21,7 @@ from typing import Final, NamedTuple, TypeAlias
 from ..endpoints import Endpoint, address_url
 from ..runtime.addresses import ATTEMPT_DELAY_SECONDS, Address, format_address
 from .endpoint_view import ConnectivityState
+from .reconnect_backoff import JITTER
 from .subchannel import State, Subchannel
 
 HEALTHY_REFRESH_SECONDS: Final = 15.0
@@ -29,8 +30,6 @@ DEGRADED_REFRESH_SECONDS: Final = 5.0
 """The lookup interval while some addresses fail. A rolling restart replaces them one by one."""
 OUTAGE_REFRESH_SECONDS: Final = 0.5
 """The minimum interval while no address works. A lookup then follows each connection attempt."""
-JITTER: Final = 0.2
-"""The maximum fraction by which an interval is shortened, to spread the lookups of a fleet."""
 DELISTED_SECONDS: Final = 60.0
 """The time by which a connected address outlasts its record. It covers a failed readiness probe."""
 MAX_ADDRESSES: Final = 9
@@ -62,7 +61,7 @@ def has_dns_name(endpoint: Endpoint) -> bool:
 def refresh_seconds(members: Iterable[Subchannel], *, is_suspect: bool = False) -> float:
     """Return the interval between lookups, for the state of the members that a name leads to."""
     wanted = [each for each in members if each.state is not State.IDLE]
-    working = 0 if is_suspect else sum(map(_works, wanted))
+    working = 0 if is_suspect else sum(each.is_connected for each in wanted)
     if working == len(wanted):
         return HEALTHY_REFRESH_SECONDS
     return DEGRADED_REFRESH_SECONDS if working else OUTAGE_REFRESH_SECONDS
@@ -203,13 +202,6 @@ class DnsName:
 
     def _own(self, subchannels: Subchannels) -> list[Subchannel]:
         return [subchannels[url] for url in self.members if url in subchannels]
-
-
-def _works(subchannel: Subchannel) -> bool:
-    """Return whether a member is connected, and had a leader when it was last probed."""
-    health = subchannel.record.health
-    has_quorum = health is None or (health.answered and health.has_leader)
-    return subchannel.is_connected and has_quorum
 
 
 def _is_connected(subchannel: Subchannel) -> bool:

@@ -26,8 +26,8 @@ OVERDUE_MARGIN_SECONDS: Final = 0.1
 """The time in which the transport reports a timeout itself, with a better reason."""
 
 JITTER: Final = 0.2
-"""The maximum fraction by which a delay is randomly shortened, so that the clients of a failed
-member do not all reconnect at once."""
+"""The maximum fraction by which a delay is randomly shortened, so that a fleet's clients do not all
+reconnect, or look a name up, at once."""
 
 
 class ReconnectBackoff:

@@ -6,7 +6,6 @@ from random import Random
 import pytest
 
 from etcd_pinwheel import ConnectivityState, Endpoint
-from etcd_pinwheel.balancers.api import Health
 from etcd_pinwheel.client.channel.dns_name import DnsName, has_dns_name
 from etcd_pinwheel.client.channel.subchannel import State, Subchannel
 from etcd_pinwheel.client.endpoints import configured_url
@@ -113,10 +112,3 @@ def test_lookups_are_more_frequent_while_addresses_fail(down, seconds):
         each.name.dial(Subchannel(ENDPOINT))
     times = [each.name.lookup_at(each.subchannels) for each in stages]
     assert 0.8 * seconds <= min(times) < max(times) <= seconds
-
-
-def test_a_connected_member_without_a_leader_causes_only_occasional_lookups():
-    harness = DnsNameHarness("a")
-    subchannels = harness.subchannels
-    subchannels[ENDPOINT.url].record.health = Health(serving=True, has_leader=False)
-    assert 4 <= harness.name.lookup_at(subchannels) <= 5
