@@ -210,6 +210,16 @@ async def test_one_address_reaches_every_running_member(etcd_cluster, route):
     assert await members_behind(endpoint) == {etcd_cluster[1].id, etcd_cluster[2].id}
 
 
+async def test_a_load_balancer_forwards_the_next_connection_to_the_chosen_member(etcd_cluster):
+    balancer = etcd_cluster.load_balancer()
+    for member in reversed(etcd_cluster.members):
+        balancer.forward_next_to(member)
+        async with AsyncClient(balancer.endpoint, balancer="round_robin") as etcd:
+            await etcd.put("key", "value")
+        assert member.received(balancer).rpcs["Put"] == 1
+    assert balancer.accepted_connections == 3
+
+
 async def test_health_checks_keep_new_connections_off_an_isolated_member(etcd_cluster):
     balancer = etcd_cluster.load_balancer(health_check_seconds=1)
     etcd_cluster.isolate(etcd_cluster[0])

@@ -125,6 +125,18 @@ async def test_a_reset_fails_both_ends_and_loses_data_in_flight(net):
 
 
 @on_two_hosts
+async def test_a_dropped_connection_stays_silent_while_new_ones_work(net):
+    net.drop_connections(net.app)
+    net.heal()
+    for writer, reader in ((net.writer, net.far_reader), (net.far_writer, net.reader)):
+        writer.write(b"lost")
+        await assert_blocks(reader.read(1))
+    _, writer, far_reader, _ = await net.connect()
+    writer.write(b"new")
+    assert await far_reader.read(3) == b"new"
+
+
+@on_two_hosts
 async def test_a_partition_with_resets_rejects_old_and_new_connections(net):
     net.isolate(net.app, resets=True)
     for work in (net.reader.read, net.connect):
