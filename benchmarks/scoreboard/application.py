@@ -4,10 +4,11 @@ A cell's only client also holds a lock, and takes another one every few seconds.
 """
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 from random import Random
-from typing import Any, Final, Self
+from typing import Any, Final
 
 from ...client.errors import EtcdError
 from .cell import Cell
@@ -63,11 +64,12 @@ class Application:
         self._own_writes: dict[bytes, float] = {}
         self._expected = shared_writes if cell.event_rate else self._own_writes
         self._received: dict[bytes, float] = {}
+        self._etcd: Any = None
         self._reader: asyncio.Task[None] | None = None
         self._claims: list[Any] = []
         self._has_claims = False
 
-    async def run(self) -> Self:
+    async def run(self) -> None:
         """Do the work. The client stays open, so that its load lasts as long as the others'."""
         if self._cell.starts_late:
             await sleep_until(self._began)
@@ -83,10 +85,10 @@ class Application:
                 await self._make_calls(group)
             await sleep_until(self._ends)
         await self._count_losses()
-        return self
 
     async def close(self) -> None:
-        await self._api.call(self._etcd.close, timeout=0)
+        if self._etcd is not None:
+            await self._api.call(self._etcd.close, timeout=0)
         if self._reader is not None:
             await self._reader
 
@@ -133,7 +135,7 @@ class Application:
             # The offset lets the locks meet different phases of a periodic fault
             offset = 0.7 * number % 1 + 0.01
             await sleep_until(self._began + LOCK_EVERY_SECONDS * number + offset)
-            group.create_task(self._measure("lock", self._lock_once(number), []))
+            group.create_task(self._measure("lock", partial(self._lock_once, number), []))
 
     async def _lock_once(self, number: int) -> None:
         lock = await self._api.create(self._etcd.lock, f"locks/{self._prefix}{number}", ttl=30)
@@ -146,7 +148,7 @@ class Application:
             await sleep_until(due)
             kind = self._random.choice(("put", "get"))
             latencies = self._tally.puts if kind == "put" else self._tally.gets
-            call = self._call(kind, f"{self._prefix}{due:.6f}")
+            call = partial(self._call, kind, f"{self._prefix}{due:.6f}")
             group.create_task(self._measure(kind, call, latencies))
 
     async def _call(self, kind: str, key: str) -> None:
@@ -165,11 +167,13 @@ class Application:
             if etcd is not self._etcd:
                 await api.call(etcd.close, timeout=0)
 
-    async def _measure(self, kind: str, call: Awaitable[None], latencies: list[float]) -> None:
+    async def _measure(
+        self, kind: str, call: Callable[[], Awaitable[None]], latencies: list[float]
+    ) -> None:
         started = now()
         counts = started >= self._began
         try:
-            await call
+            await call()
         except EtcdError as error:
             if counts:
                 self._tally.failures[kind] += 1

@@ -103,7 +103,7 @@ _DEGRADED: Final = (
 )
 
 _fleet = partial(Cell, clients=20, rate=0.5, ttl=30)
-# Calls that start in the first half of the freeze must fail, so luck decides more here.
+# Every client fails the calls from the first half of the freeze, and then meets a backlog.
 _frozen = partial(_fleet, faults=[freeze(10)], slowdown=400, seconds=30, tolerance_points=10)
 _OVERLOAD: Final = (
     _fleet("fleet, saturated", slowdown=950),

@@ -70,7 +70,7 @@ def run_command(
         return _compare_files(cells, *map(read_results, compare))
     earlier = read_results(compare[0]) if compare else None
     if json_file:
-        json_file.open("a").close()  # fail now instead of after the run
+        _check_writable(json_file)
 
     results = Results(client.name, list(range(seed, seed + seeds)), blocking, [])
     _print([_describe("Tested", results)])
@@ -99,6 +99,14 @@ def run_command(
 def _check_count(option: str, count: int, limit: int) -> None:
     if not 1 <= count <= limit:
         raise ConfigError(option, f"must be between 1 and {limit}; got {count}")
+
+
+def _check_writable(path: Path) -> None:
+    """Fail now instead of after the run, and leave the file as it is."""
+    existed = path.exists(follow_symlinks=False)
+    path.open("a").close()
+    if not existed:
+        path.unlink()
 
 
 def _collected(scores: Iterable[Score], collection: list[Score]) -> Iterator[Score]:

@@ -69,29 +69,31 @@ async def _measure(
     began = now() + START_SECONDS
     shared_writes: dict[bytes, float] = {}
     applications = [task for side in sides for task in side.start(began, shared_writes)]
-    if cell.aims_at:
-        await sleep_until(began - WARM_UP_SECONDS)
-        await scene.aim_at(max(cluster, key=lambda each: each.received().rpcs[cell.aims_at]))
-    await sleep_until(began)
+    try:
+        if cell.aims_at:
+            await sleep_until(began - WARM_UP_SECONDS)
+            await scene.aim_at(max(cluster, key=lambda each: each.received().rpcs[cell.aims_at]))
+        await sleep_until(began)
+        if cell.slowdown:
+            for member in cluster:
+                member.set_capacity(Capacity(cores=1, slowdown=cell.slowdown))
 
-    if cell.slowdown:
-        for member in cluster:
-            member.set_capacity(Capacity(cores=1, slowdown=cell.slowdown))
-    for side in sides:
-        side.start_counting()
-    # The group raises the error of a fault that could not be injected
-    async with asyncio.TaskGroup() as group:
-        faults = [group.create_task(fault(scene)) for fault in cell.faults]
-        if cell.event_rate:
-            faults.append(group.create_task(_write_events(cell, scene, shared_writes)))
-        await asyncio.sleep(cell.seconds)
-        for side in sides:
-            side.stop_counting()
-        await asyncio.wait(applications, timeout=DRAIN_SECONDS)
-        for fault in faults:
-            fault.cancel()
-    finished = await asyncio.gather(*applications)
-    await asyncio.gather(*(each.close() for each in finished))
+        # The group raises the error of a fault that could not be injected
+        async with asyncio.TaskGroup() as group:
+            for side in sides:
+                side.start_counting()
+            faults = [group.create_task(fault(scene)) for fault in cell.faults]
+            if cell.event_rate:
+                faults.append(group.create_task(_write_events(cell, scene, shared_writes)))
+            await asyncio.sleep(cell.seconds)
+            for side in sides:
+                side.stop_counting()
+            await asyncio.wait(applications, timeout=DRAIN_SECONDS)
+            for fault in faults:
+                fault.cancel()
+        await asyncio.gather(*applications)
+    finally:
+        await asyncio.gather(*(side.close() for side in sides))
     return [side.tally for side in sides]
 
 
@@ -134,6 +136,7 @@ class _Side:
         if cell.names_zones:
             access["zone"] = scene.follower.name
         self._config = Config(**{**settings, **access})
+        self._applications: list[Application] = []
         self.tally = Tally(clients=cell.clients, client_seconds=cell.clients * cell.seconds)
 
     def _add_route(self) -> list[str] | list[Endpoint]:
@@ -152,19 +155,18 @@ class _Side:
         scene.proxies.append(proxy)
         return [proxy.endpoint]
 
-    def start(
-        self, began: float, shared_writes: dict[bytes, float]
-    ) -> list[asyncio.Task[Application]]:
-        api = ClientApi(self._config, self._host, blocking=self._cell.blocking)
-        tasks = []
-        for number in range(self._cell.clients):
+    def start(self, began: float, shared_writes: dict[bytes, float]) -> list[asyncio.Task[None]]:
+        cell, api = self._cell, ClientApi(self._config, self._host, blocking=self._cell.blocking)
+        for number in range(cell.clients):
             prefix = f"{self._number}/{number}/"
             random = Random(f"{self._scene.cluster.seed} {number}")
-            application = Application(
-                self._cell, api, prefix, random, began, shared_writes, self.tally
+            self._applications.append(
+                Application(cell, api, prefix, random, began, shared_writes, self.tally)
             )
-            tasks.append(self._host.create_task(application.run()))
-        return tasks
+        return [self._host.create_task(each.run()) for each in self._applications]
+
+    async def close(self) -> None:
+        await asyncio.gather(*(each.close() for each in self._applications))
 
     def start_counting(self) -> None:
         self._received = self._scene.cluster.received(self._sender)

@@ -156,7 +156,8 @@ def failover(config: str | None, output: Path | None, print_scenario: bool, **op
 @click.option(
     "--balancer",
     metavar="NAME",
-    help="Policy to test, as a name or module:attribute.  [default: the configured one]",
+    help="Policy to test, as a name or module:attribute."
+    "  [default: that of --config, or health_aware]",
 )
 @click.option(
     "--config",
