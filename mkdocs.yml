@@ -151,6 +151,7 @@ nav:
       - Failover: benchmarks/failover.md
       - Availability: benchmarks/availability.md
       - Overload: benchmarks/overload.md
+      - Scoreboard: benchmarks/scoreboard.md
       - Routing: benchmarks/routing.md
       - Client cost: benchmarks/client.md
       - Large reads: benchmarks/reads.md

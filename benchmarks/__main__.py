@@ -12,6 +12,7 @@ from typing import Final
 SECTIONS: Final = {
     "Client": {
         "failover": "Failed and slow requests of each policy during faults",
+        "client.scoreboard": "The default policy versus round robin in simulated faults",
         "client.availability": "The default policy in the scenarios of examples/scenarios",
         "client.overload": "A fleet's recovery from cluster-wide faults, versus clientv3",
         "client.throughput": "CPU time per request and throughput, versus other clients",
