@@ -25,7 +25,10 @@ def summary(results: Results) -> Table:
         scores = list(members)
         tested = _columns([score.tested for score in scores if score.tested])
         baseline = _columns([score.baseline for score in scores if score.baseline])
-        pairs = (f"{one} / {other}" for one, other in zip(tested, baseline, strict=True))
+        pairs = (
+            "-" if one == "-" else f"{one} / {other}"
+            for one, other in zip(tested, baseline, strict=True)
+        )
         lost = sum(bool(score.losses) for score in scores)
         rows.append((f"`{group}`", str(len(scores)), str(lost), *pairs))
     header = ("Group", "Cells", "Lost cells", "Failed calls", "Lost leases", "RPCs per call")

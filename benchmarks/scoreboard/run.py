@@ -3,6 +3,7 @@
 import signal
 import time
 import traceback
+import warnings
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import AbstractContextManager, ExitStack, nullcontext
@@ -78,15 +79,19 @@ def stream_scores(
     work = [(replace(cell, blocking=blocking), seed) for cell in cells for seed in seeds]
     with ExitStack() as stack:
         if jobs > 1:
-            # Ctrl-C reaches the workers too, but only this process reports it
-            ignore_interrupt = (signal.SIGINT, signal.SIG_IGN)
-            pool = ProcessPoolExecutor(jobs, initializer=signal.signal, initargs=ignore_interrupt)
+            pool = ProcessPoolExecutor(jobs, initializer=_prepare_worker)
             stack.callback(pool.terminate_workers)
             runs = pool.map(run, work)
         else:
             runs = map(run, work)
         for cell in cells:
             yield from _scores(cell, list(islice(runs, len(seeds))), len(sides))
+
+
+def _prepare_worker() -> None:
+    """Leave Ctrl-C and the warnings about settings to the parent, which reports them once."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    warnings.simplefilter("ignore", FutureWarning)
 
 
 @dataclass(frozen=True)
