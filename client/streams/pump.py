@@ -23,6 +23,7 @@ from .stream import (
     Actions,
     CancelStream,
     CheckPermission,
+    Doubt,
     Notify,
     OnExtraStream,
     OpenStream,
@@ -32,7 +33,6 @@ from .stream import (
     ReadRevision,
     ReadVersion,
     RefreshRevision,
-    ReportOverdue,
     SendMessage,
     SetTimer,
     StreamMachine,
@@ -126,7 +126,7 @@ class Pump[Q, R]:
                     main = self._attempts[0] = self._attempts.pop(number)
                     main.number, self._last_endpoint = 0, main.endpoint
                     callbacks.append(main.warn_if_grpc_proxy)
-                case ReportOverdue() if silent := self._attempts.get(0):
+                case Doubt() if silent := self._attempts.get(0):
                     callbacks.append(silent.report_overdue)
                 case RefreshRevision(key):
                     callbacks += self._spawn(read_revision(self.caller, key), lambda *_: (), None)
@@ -212,7 +212,7 @@ class Pump[Q, R]:
         """Tell the machine that a stream has ended."""
         self._attempts.pop(attempt.number, None)
         if attempt.number:
-            return [ReportOverdue(), *self.machine.on_extra_stream_end(attempt.number, error, now)]
+            return [Doubt(), *self.machine.on_extra_stream_end(attempt.number, error, now)]
         return self.machine.on_stream_end(error, now)
 
     def _place(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> Flow[Subchannel]:

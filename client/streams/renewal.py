@@ -153,14 +153,10 @@ class Backlog:
             heapq.heappop(self._heap)
         return self._heap[0].renewal
 
-    def required_rate(self, now: float) -> float:
-        """Return the renewals per second at which none waits longer than its response timeout.
-
-        A renewal that has used up most of that time gets a further quarter of it.
-        """
-        rate = 0.0
-        for entry in self._entries.values():
-            if not entry.is_denied:
-                timeout = entry.renewal.response_timeout_seconds
-                rate += 1 / max(entry.added_at + timeout - now, timeout / 4)
-        return rate
+    def is_late(self, now: float) -> bool:
+        """Return whether the most urgent renewal has waited for a twelfth of its TTL."""
+        if not self._entries:
+            return False
+        first = self.first()
+        ttl_seconds = first.ttl_seconds or UNKNOWN_TTL_RESPONSE_SECONDS
+        return now - self._entries[first].added_at >= ttl_seconds / 12

@@ -149,8 +149,11 @@ class ReadMemberId:
 
 
 @dataclass(frozen=True, slots=True)
-class ReportOverdue:
-    """Tell the balancer that the main stream owes a response."""
+class Doubt:
+    """Tell the channel that the main stream owes a response, so that it checks the connection."""
+
+    seconds_left: float = inf
+    """The time until a lease is lost without that response."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -209,7 +212,7 @@ type Action[Q] = (
     | Notify
     | ReadRevision
     | ReadMemberId
-    | ReportOverdue
+    | Doubt
     | CheckPermission
     | SummarizeRange
     | ReadVersion
@@ -242,13 +245,14 @@ class StreamView(NamedTuple):
 class StreamMachine[Q, R]:
     """The lifecycle of one stream. Subclasses define the messages by implementing the hooks."""
 
-    def __init__(self, random: Random, *, linger_seconds: float = 5.0) -> None:
+    linger_seconds = 5.0
+
+    def __init__(self, random: Random) -> None:
         self.phase = Phase.IDLE
         self.last_error: Exception | None = None
         """The error that last ended the stream or kept it from opening. None after a clean end."""
         self.closed_by: Exception | None = None
         """The error that the machine was closed with."""
-        self.linger_seconds = linger_seconds
         self.diagnose: Callable[[], str] = lambda: ""
         """Returns a known reason why the stream is not served, if any. The pump sets it."""
         self.view = StreamView()

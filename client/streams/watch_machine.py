@@ -65,11 +65,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self,
         random: Random,
         *,
-        linger_seconds: float = 5.0,
         has_password: bool = False,
         awaits_tokens: bool = False,
     ) -> None:
-        super().__init__(random, linger_seconds=linger_seconds)
+        super().__init__(random)
         self._random = random
         self._has_password = has_password
         """Whether the client can get new tokens."""

@@ -14,6 +14,7 @@ from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
 from etcd_pinwheel.client.streams.stream import (
     SUSPECT_RESTORE,
     CancelStream,
+    Doubt,
     Notify,
     OnExtraStream,
     OpenStream,
@@ -30,7 +31,7 @@ class Script:
     """A fake pump that tracks the time and records the machine's actions."""
 
     def __init__(self) -> None:
-        self.machine = KeepAliveMachine(Random(1), linger_seconds=30.0)
+        self.machine = KeepAliveMachine(Random(1))
         self.now = 100.0
         self.sent: list[tuple[float, int]] = []
         self.alarm: float | None = None
@@ -147,6 +148,7 @@ def race(script: Script) -> Renewal:
     script.seen.clear()
     script.until(106.1)
     assert OnExtraStream(1, OpenStream(is_rival=True)) in script.seen
+    assert Doubt(seconds_left=6.0) in script.seen
     script.do(script.machine.extra_opened(1, script.now))
     return renewal
 

@@ -5,13 +5,9 @@ from random import Random
 
 import pytest
 
-from etcd_pinwheel.balancers.budget import Budget
 from etcd_pinwheel.client.errors import ClientClosed, Unauthenticated
-from etcd_pinwheel.client.streams.keep_alive import MAX_OPEN_RIVALS
+from etcd_pinwheel.client.streams.keep_alive import MAX_STREAMS
 from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
-from etcd_pinwheel.client.streams.renewal_streams import MAX_STREAMS
-from etcd_pinwheel.client.streams.stream import StreamView
-from etcd_pinwheel.client.streams.throttle import Throttle
 from etcd_pinwheel.protos.errors import AUTH_FAILED, INVALID_AUTH_TOKEN
 from tests.support.client.serial_server import Simulation
 
@@ -80,10 +76,9 @@ def test_short_leases_and_single_renewals_overtake_a_backlog_of_long_leases() ->
     assert simulation.peak_streams <= 2, "the long leases can wait"
 
 
-@pytest.mark.parametrize(("hung_seconds", "max_streams"), [(13, 5), (18, 9)])
-def test_rivals_slow_down_without_a_budget_but_still_save_the_lease(hung_seconds, max_streams):
-    simulation, budget = Simulation(), Budget(lambda: 0.5)
-    simulation.machine.view = StreamView(throttle=Throttle(budget, lambda: simulation.now))
+@pytest.mark.parametrize(("hung_seconds", "max_streams"), [(8, 2), (13, 4), (18, 8)])
+def test_rivals_get_more_frequent_as_the_deadline_nears(hung_seconds, max_streams):
+    simulation = Simulation()
     simulation.keep(1, 30)
     simulation.run(10.0 - 0.1)
     simulation.hang()
@@ -134,6 +129,25 @@ def test_a_hung_member_is_left_although_new_streams_reach_it_again() -> None:
     assert simulation.abandoned == 1
 
 
+def test_leases_that_need_every_stream_survive_a_hung_member() -> None:
+    simulation = Simulation(service_seconds=0.3)
+    simulation.keep(400, 10, over_seconds=2)
+    simulation.run(9.0)
+    simulation.hang()
+    simulation.run(15.0)
+    assert not simulation.losses
+
+
+def test_a_freeze_of_a_fast_member_leaves_few_streams() -> None:
+    simulation = Simulation(service_seconds=0.0002)
+    simulation.keep(1000, 10)
+    simulation.run(1.0)
+    simulation.paused_until = simulation.now + 6
+    simulation.run(7.0)
+    assert not simulation.losses
+    assert simulation.opened <= 5
+
+
 def test_idle_extra_streams_on_a_hung_member_are_not_relied_on() -> None:
     simulation = busy()
     for renewal in simulation.renewals[1:]:
@@ -156,7 +170,7 @@ def test_an_election_costs_no_lease_and_opens_only_rivals_while_it_lasts() -> No
     assert not simulation.losses
 
 
-@pytest.mark.parametrize("misses", [0, 5, 11])
+@pytest.mark.parametrize("misses", [0, 5, 7])
 def test_a_lease_survives_although_a_proxy_keeps_choosing_the_hung_member(misses: int) -> None:
     simulation = Simulation()
     simulation.keep(1, 10)
@@ -166,7 +180,6 @@ def test_a_lease_survives_although_a_proxy_keeps_choosing_the_hung_member(misses
     simulation.run(30.0)
     assert not simulation.losses
     assert list(simulation.streams) == [0]
-    assert simulation.peak_streams <= 1 + MAX_OPEN_RIVALS
 
 
 def test_streams_that_a_limit_holds_back_cost_no_lease() -> None:

@@ -61,7 +61,7 @@ class Script:
     """A fake pump that tracks the time and records the machine's actions."""
 
     def __init__(self) -> None:
-        self.machine = without_probes(WatchMachine(Random(1), linger_seconds=5.0))
+        self.machine = without_probes(WatchMachine(Random(1)))
         self.now = 100.0
         self.sent: list[Any] = []
         self.seen: list[Any] = []
