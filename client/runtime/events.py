@@ -125,20 +125,17 @@ class Changes:
         """Call ``on_ejection`` with each ejected endpoint, even if logging is not configured."""
         self._clock = clock
         self._on_ejection = on_ejection
-        self._failures = Throttle()
-        self._lock = threading.Lock()
-        self._counted: dict[str, tuple[float, int]] = {}
-        """The start of the current interval and the changes since then, by endpoint or pin."""
+        self._throttle = Throttle()
 
     def link(self, endpoint: str, before: str, state: str, reason: str) -> None:
         """Log that a subchannel connected, disconnected or failed to connect."""
         if not wanted():
             return
         if state == "ready":
-            self._failures.forget(endpoint)
+            self._throttle.forget(endpoint)
             self._log_change("info", "endpoint_connected", endpoint)
         elif state == "failing" and reason:
-            kept_back = self._failures.admit((endpoint, reason), self._clock())
+            kept_back = self._throttle.admit((endpoint, reason), self._clock())
             if kept_back is not None:
                 fields = {"reason": reason, "kept_back": kept_back}
                 self._log_change("warning", "endpoint_failing", endpoint, **fields)
@@ -177,23 +174,11 @@ class Changes:
         if not wanted():
             return
         subject = {} if endpoint is None else {"endpoint": endpoint}
-        count = self._count(endpoint or "the pin")
+        count = self._throttle.count((endpoint or "the pin",), self._clock())
         if count <= MAX_CHANGES:
             _report(level, event, **subject, **fields)
         elif count == MAX_CHANGES + 1:
             _report("warning", "changes_kept_back", **subject, seconds=THROTTLE_SECONDS)
-
-    def _count(self, subject: str) -> int:
-        """Count a change, and return how many there were in this interval."""
-        now = self._clock()
-        with self._lock:
-            since, count = self._counted.get(subject, (now, 0))
-            if now - since >= THROTTLE_SECONDS:
-                since, count = now, 0
-            if len(self._counted) > 1000:  # most are of removed endpoints
-                self._counted.clear()
-            self._counted[subject] = (since, count + 1)
-            return count + 1
 
 
 def call_retried(rpc: str, endpoint: str, cause: str, text: str, attempts: int) -> None:
@@ -353,8 +338,7 @@ def alarm_blocks(what: str, error: Exception) -> None:
     else:
         reason = "an etcd member is corrupt; waiting until the CORRUPT alarm is disarmed"
     if _own_throttle().is_new(("alarm", what, reason), monotonic(), ALARM_QUIET_SECONDS):
-        environment.current().record("recipe_failing", {"what": what, "reason": reason})
-        reentrancy.defer_log(lambda: _log("warning", "recipe_failing", what=what, reason=reason))
+        _warn("recipe_failing", what=what, reason=reason)
 
 
 def leader_work_doubtful(election: str, reason: str) -> None:
@@ -363,9 +347,7 @@ def leader_work_doubtful(election: str, reason: str) -> None:
     Its author needs to see this, so Python writes it to stderr if logging is not configured.
     """
     if _admit(("leader_work_doubtful", election, reason)) is not None:
-        fields = {"election": election, "reason": reason}
-        environment.current().record("leader_work_doubtful", fields)
-        reentrancy.defer_log(lambda: _log("warning", "leader_work_doubtful", **fields))
+        _warn("leader_work_doubtful", election=election, reason=reason)
 
 
 def leader_work_failed(election: str, error: BaseException) -> None:
@@ -435,19 +417,14 @@ def invalid_value(prefix: str, key: str, revision: int, error: str) -> None:
         fields: dict[str, Any] = {"key": key, "revision": revision, "error": error}
         if kept_back:
             fields["kept_back"] = kept_back
-        environment.current().record("invalid_value", fields)
-        reentrancy.defer_log(lambda: _log("warning", "invalid_value", **fields))
+        _warn("invalid_value", **fields)
     elif number == MAX_INVALID_KEYS + 1:
-        fields = {"prefix": prefix, "seconds": THROTTLE_SECONDS}
-        environment.current().record("invalid_values_kept_back", fields)
-        reentrancy.defer_log(lambda: _log("warning", "invalid_values_kept_back", **fields))
+        _warn("invalid_values_kept_back", prefix=prefix, seconds=THROTTLE_SECONDS)
 
 
 def mirror_keys_stranded(prefix: str, keys: int | None, reason: str) -> None:
     """Warn of copied keys that will not expire. Without logging, Python writes this to stderr."""
-    fields = {"prefix": prefix, "keys": keys, "reason": reason}
-    environment.current().record("mirror_keys_stranded", fields)
-    reentrancy.defer_log(lambda: _log("warning", "mirror_keys_stranded", **fields))
+    _warn("mirror_keys_stranded", prefix=prefix, keys=keys, reason=reason)
 
 
 def background_error(event: str, error: BaseException, **fields: str) -> None:
@@ -487,6 +464,12 @@ def _log_exception(event: str, error: BaseException, fields: dict[str, str]) -> 
             text = " ".join(("%s", *(f"{name}=%r" for name in fields), "error=%r"))
             extra = {"event": event, **fields, "error": repr(error)}
             _standard_log.error(text, event, *fields.values(), error, exc_info=error, extra=extra)
+
+
+def _warn(event: str, **fields: Any) -> None:
+    """Log a warning that Python writes to stderr if logging is not configured."""
+    environment.current().record(event, fields)
+    reentrancy.defer_log(lambda: _log("warning", event, **fields))
 
 
 def _emit(level: str, event: str, key: tuple[str, ...], **fields: Any) -> None:
