@@ -7,7 +7,7 @@ work, and a hung lookup would keep ``asyncio.run`` from returning.
 import asyncio
 import socket
 from collections.abc import Callable
-from contextlib import suppress
+from concurrent.futures import Future
 from contextvars import copy_context
 from functools import partial
 
@@ -37,20 +37,14 @@ def _can_use_thread() -> bool:
 
 
 async def _on_thread[T](function: Callable[[], T]) -> T:
-    loop = asyncio.get_running_loop()
-    found: asyncio.Future[T] = loop.create_future()
-
-    def finish(settle: Callable[[], None]) -> None:
-        if not found.cancelled():
-            settle()
+    found: Future[T] = Future()
+    found.set_running_or_notify_cancel()  # a lookup cannot be canceled, only its wait
 
     def run() -> None:
         try:
-            settle = partial(found.set_result, function())
+            found.set_result(function())
         except BaseException as error:  # or else the caller would wait forever
-            settle = partial(found.set_exception, error)
-        with suppress(RuntimeError):  # the loop is closed
-            loop.call_soon_threadsafe(finish, settle)
+            found.set_exception(error)
 
     Daemon(partial(copy_context().run, run), "resolver").start()
-    return await found
+    return await asyncio.wrap_future(found)

@@ -7,13 +7,14 @@ lazy import ssl
 lazy from importlib.util import find_spec
 
 from ....base import environment
+from ....base.environment import unix_family
 from ....protos.rpc import Rpc
 from ...channel.connection import MAX_RESPONSE_BYTES, EarlyRequest
 from ...config import Config
 from ...endpoints import Endpoint, resolved_socket, tls_name
 from ...errors import ConfigError
 from ...paths import full_path
-from ...runtime.addresses import Address
+from ...runtime.addresses import Address, numeric_addresses
 from .request_heads import RequestHeads
 lazy from ....base.text.pem_files import trust
 lazy from ...config_sources.proxy import Proxy, parse_proxy
@@ -74,6 +75,12 @@ class ConnectionSetup(NamedTuple):
             return self.proxy.host, self.proxy.port
         host, _, port = self.address.rpartition(":")
         return host.strip("[]"), int(port)
+
+    def known_addresses(self) -> list[Address]:
+        """Return the addresses to dial, or an empty list if the host has to be resolved."""
+        if self.is_unix:
+            return [(unix_family(), self.address)]
+        return list(self.addresses) or numeric_addresses(*self.host_and_port)
 
 
 def connection_setup(

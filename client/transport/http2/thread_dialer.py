@@ -10,13 +10,11 @@ from collections.abc import Callable
 from typing import Any, Final, cast
 
 from ....base import environment
-from ....base.environment import unix_family
 from ...channel.failure_reason import SERVER_CLOSED, ConnectCause, ConnectFailed, lookup_failed
 from ...process.clock import monotonic
 from ...runtime.addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,
-    numeric_addresses,
     resolve,
 )
 from .reasons import failure_at, failure_of_all
@@ -31,11 +29,9 @@ _POLL_SECONDS: Final = 0.1
 
 def addresses_of(setup: ConnectionSetup) -> list[Address]:
     """Resolve the addresses to dial, which may block indefinitely. Raises ConnectFailed."""
-    if setup.is_unix:
-        return [(unix_family(), setup.address)]
+    if known := setup.known_addresses():
+        return known
     host, port = setup.host_and_port
-    if found := list(setup.addresses) or numeric_addresses(host, port):
-        return found
     try:
         return resolve(host, port)
     except OSError as error:

@@ -74,7 +74,7 @@ async def test_a_connection_that_is_lost_immediately_is_reopened(
     def twice(host: str, port: int) -> list[Any]:
         return [(socket.AF_INET, (host, port))] * 2
 
-    monkeypatch.setattr(async_dialer, "numeric_addresses", twice)
+    monkeypatch.setattr("etcd_pinwheel.client.transport.http2.setup.numeric_addresses", twice)
     server = await asyncio.start_server(settings_and_end, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
     async with (
