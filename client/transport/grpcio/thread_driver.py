@@ -39,8 +39,8 @@ from .watched_channel import WatchedChannel, Watcher
 class GrpcioTransport:
     """Opens, watches and closes the grpcio channels of one client's subchannels.
 
-    Closing a channel takes up to 0.2 s, the polling interval of grpcio's watcher thread. One
-    background thread therefore closes channels in batches.
+    Closing a channel takes up to 0.2 s, the polling interval of grpcio's watcher thread. So
+    channels are closed in the background.
     """
 
     def __init__(
@@ -59,8 +59,7 @@ class GrpcioTransport:
         self._unwatched: list[WatchedChannel] = []
         """Channels whose watcher threads may still run. Invariant: a thread waits for them."""
         self._to_close: list[Subchannel] = []
-        self._is_closing = False
-        """Invariant: at most one thread closes subchannels."""
+        """The subchannels that no thread has begun to close."""
         _instances.add(self)
 
     def begin(self) -> None:
@@ -101,51 +100,25 @@ class GrpcioTransport:
 
         If no thread can be started, the next ``close`` or ``close_all`` closes it.
         """
-        with self._lock:
+        # The thread starts under the lock, so that the caller of close_all can wait for it
+        with self._lock, suppress(RuntimeError):
             self._to_close.append(subchannel)
-        with suppress(RuntimeError):
-            self._close_in_background()
+            self._in_background(self._close_pending)
 
     def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these subchannels. The caller waits for the background threads."""
-        with self._lock:
-            self._to_close += subchannels
         try:
-            self._close_in_background()
+            with self._lock:
+                self._to_close += subchannels
+                if self._to_close:
+                    self._in_background(self._close_pending)
         except RuntimeError:
             self._close_pending()
 
-    def _close_in_background(self) -> None:
-        """Start a thread that closes the pending subchannels. Raises RuntimeError if it cannot.
-
-        The thread starts under the lock, so a caller that sees ``_is_closing`` can wait for it.
-        """
-        with self._lock:
-            if self._is_closing or not self._to_close:
-                return
-            self._is_closing = True
-            try:
-                self._in_background(self._close_pending)
-            except BaseException:
-                self._is_closing = False
-                raise
-
     def _close_pending(self) -> None:
-        try:
-            while subchannels := self._next_to_close():
-                self._close_channels(subchannels)
-        except BaseException:
-            with self._lock:
-                self._is_closing = False
-            raise
-
-    def _next_to_close(self) -> list[Subchannel]:
-        """Take the pending subchannels. If there are none, mark the closing thread as finished."""
         with self._lock:
             subchannels, self._to_close = self._to_close, []
-            if not subchannels:
-                self._is_closing = False
-            return subchannels
+        self._close_channels(subchannels)
 
     def _close_channels(self, subchannels: list[Subchannel]) -> None:
         with self._lock:
@@ -175,7 +148,6 @@ class GrpcioTransport:
             self._watched.clear()
             self._unwatched.clear()
             self._to_close.clear()
-            self._is_closing = False
         for watched in self._watched.values():
             watched.watch()
         self._lock.release()
