@@ -23,7 +23,8 @@ def _eventlet_patches() -> tuple[bool, bool]:
     return patcher.is_monkey_patched("thread"), patcher.is_monkey_patched("select")
 
 
-def _has_gevent() -> bool:
+def has_gevent() -> bool:
+    """Return whether gevent has patched ``threading``."""
     monkey: Any = sys.modules.get("gevent.monkey")
     return monkey is not None and bool(monkey.is_module_patched("threading"))
 
@@ -35,6 +36,6 @@ def check_threads() -> None:
     """
     if has_eventlet() and not all(_eventlet_patches()):
         raise InvalidArgument("eventlet.monkey_patch() has to replace both thread and select")
-    if _thread.allocate_lock is not _NEW_LOCK and (has_eventlet() or _has_gevent()):
+    if _thread.allocate_lock is not _NEW_LOCK and (has_eventlet() or has_gevent()):
         how = "eventlet.monkey_patch()" if has_eventlet() else "gevent.monkey.patch_all()"
         raise InvalidArgument(f"call {how} before etcd_pinwheel is imported")

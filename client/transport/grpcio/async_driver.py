@@ -25,6 +25,7 @@ from ...runtime.flow import (
 )
 from ...runtime.in_flight import InFlight
 from .channels import (
+    CLOSE_SECONDS,
     DIAGNOSE_SECONDS,
     ChannelSetup,
     ConnectivityTracker,
@@ -33,13 +34,11 @@ from .channels import (
     connect_failure,
     multi_callable,
     not_connected,
+    open_channel,
 )
 
 UNWATCHED_SECONDS = 0.5
 """The time that closing waits for gRPC to notify a channel's state watcher."""
-
-STATUS_SECONDS: Final = 5.0
-"""The maximum time that closing waits for gRPC to finish the streams that were canceled."""
 
 _READY: Final = grpc.ChannelConnectivity.READY
 
@@ -61,12 +60,8 @@ class GrpcioTransport:
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Create a subchannel's grpc.aio channel and connect it; see :meth:`.Runtime.open`."""
         check_files()
-        setup = self._endpoint_set.setup(subchannel.endpoint).dialing(subchannel.addresses)
-        setup = setup.with_handshake(subchannel.handshake_seconds)
-        if setup.credentials is None:
-            channel = grpc.aio.insecure_channel(setup.target, setup.options)
-        else:
-            channel = grpc.aio.secure_channel(setup.target, setup.credentials, setup.options)
+        setup = self._endpoint_set.setup(subchannel.endpoint)
+        channel = open_channel(grpc.aio, setup, subchannel)
         subchannel.attach(connection := GrpcioConnection(channel, subchannel, self._in_background))
         connection.watcher = self._in_background(
             _watch(subchannel, channel, setup.server_name, changed)
@@ -89,7 +84,7 @@ class GrpcioTransport:
         if watchers:
             await asyncio.wait(watchers)
         if finishing := [task for task in asyncio.all_tasks() if _finishes_stream(task)]:
-            await asyncio.wait(finishing, timeout=STATUS_SECONDS)
+            await asyncio.wait(finishing, timeout=CLOSE_SECONDS)
 
     async def close_orphans(self, subchannels: list[Subchannel]) -> None:
         """Close subchannels whose event loop is closed and whose tasks no longer run."""
@@ -245,8 +240,6 @@ class GrpcioStream:
     async def __anext__(self) -> Any:
         try:
             return await anext(self._replies)
-        except StopAsyncIteration:
-            raise
         except asyncio.CancelledError:
             if not _closed_under_call():
                 raise

@@ -11,7 +11,7 @@ import os
 import re
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 from urllib.parse import quote
 
@@ -33,10 +33,11 @@ from ...channel.failure_reason import (
     UNTRUSTED_CERTIFICATE,
     name_mismatch,
 )
+from ...channel.subchannel import Subchannel
 from ...config import ChannelArgument, Config
 from ...config_sources.proxy import parse_proxy
 from ...endpoints import Endpoint, Tls, resolved_socket, tls_name
-from ...runtime.addresses import Address, format_address
+from ...runtime.addresses import format_address
 from ...runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
 from ..certificates import Certificates, read_certificates
 lazy from ..key_cache import KeyCache
@@ -61,26 +62,23 @@ class ChannelSetup:
     has_own_timeout: bool = False
     """Whether ``grpc_options`` sets the timeout of a connection attempt."""
 
-    def with_handshake(self, seconds: float) -> ChannelSetup:
-        """Return the setup for a longer handshake. grpcio has one limit for the whole attempt."""
-        options = dict(self.options)
-        if seconds and not self.has_own_timeout:
-            options[_CONNECT_TIMEOUT] = _ms(seconds)
-        return replace(self, options=tuple(options.items()))
 
-    def dialing(self, addresses: Sequence[Address]) -> ChannelSetup:
-        """Return the setup for resolved addresses, keeping the name's authority and TLS identity.
-
-        A gRPC target cannot mix IP families, so grpcio resolves a dual-stack host again.
-        """
-        if len(addresses) != 1:
-            return self
-        options = dict(self.options)
-        authority = options.get("grpc.ssl_target_name_override", self.target)
+def open_channel(api: Any, setup: ChannelSetup, subchannel: Subchannel) -> Any:
+    """Create a subchannel's channel with ``api``, which is ``grpc`` or ``grpc.aio``."""
+    target, options = setup.target, dict(setup.options)
+    # A gRPC target cannot mix IP families, so grpcio resolves a dual-stack host again
+    if len(subchannel.addresses) == 1:
+        # The address replaces the name, which stays the authority and the TLS identity
+        authority = options.get("grpc.ssl_target_name_override", target)
         options.setdefault("grpc.default_authority", authority)
-        address = format_address(addresses[0]).replace("%", "%25")
+        address = format_address(subchannel.addresses[0]).replace("%", "%25")
         target = f"ipv6:{address}" if address.startswith("[") else f"ipv4:{address}"
-        return replace(self, target=target, options=tuple(options.items()))
+    # grpcio has one limit for the whole attempt, and none for the handshake alone
+    if subchannel.handshake_seconds and not setup.has_own_timeout:
+        options[_CONNECT_TIMEOUT] = _ms(subchannel.handshake_seconds)
+    if setup.credentials is None:
+        return api.insecure_channel(target, tuple(options.items()))
+    return api.secure_channel(target, setup.credentials, tuple(options.items()))
 
 
 def check_files() -> None:
@@ -207,6 +205,10 @@ DIAGNOSE_SECONDS: Final = 0.2
 """The timeout of the call that asks a failing channel for the cause."""
 
 _CODES = {status: Code(status.value[0]) for status in grpc.StatusCode}
+
+
+CLOSE_SECONDS: Final = 5.0
+"""The maximum time that closing waits for grpcio's own threads or tasks. They take up to 0.2 s."""
 
 
 def not_connected() -> AttemptFailed:

@@ -2,15 +2,14 @@
 
 import sys
 import warnings
-from typing import Any
 
 from ...errors import InvalidArgument
+from ...process.green_threads import has_gevent
 
 
 def check_grpc_yields() -> None:
     """Raise InvalidArgument if a grpcio call would block all greenlets and deadlock."""
-    monkey: Any = sys.modules.get("gevent.monkey")
-    if monkey is None or not monkey.is_module_patched("threading"):
+    if not has_gevent():
         return
     is_activated = getattr(sys.modules.get("grpc._cython.cygrpc"), "g_gevent_activated", None)
     if is_activated is None:  # a release without the flag may work

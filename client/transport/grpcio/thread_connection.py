@@ -7,7 +7,7 @@ blocking call. That call cannot be canceled, and ends at its deadline or with th
 
 import math
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
@@ -215,14 +215,11 @@ class GrpcioStream:
         if only is not None:
             self.send(only)
             self.send(None)
+        requests = iter(self._requests.get, None)
         try:
-            self._call = call(self._iter_requests(), timeout=timeout_seconds, metadata=metadata)
+            self._call = call(requests, timeout=timeout_seconds, metadata=metadata)
         except ValueError as error:  # how grpcio reports a closed channel
             raise AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
-
-    def _iter_requests(self) -> Iterator[Any]:
-        while (message := self._requests.get()) is not None:
-            yield message
 
     def send(self, message: Any) -> None:
         self._requests.put(message)

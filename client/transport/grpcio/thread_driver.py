@@ -30,6 +30,7 @@ from .channels import (
     ConnectivityTracker,
     check_files,
     connect_failure,
+    open_channel,
 )
 from .green_threads import check_grpc_yields
 from .thread_connection import GrpcioConnection
@@ -75,12 +76,8 @@ class GrpcioTransport:
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Create a subchannel's grpcio channel and connect it; see :meth:`.Runtime.open`."""
         check_files()
-        setup = self._endpoint_set.setup(subchannel.endpoint).dialing(subchannel.addresses)
-        setup = setup.with_handshake(subchannel.handshake_seconds)
-        if setup.credentials is None:
-            channel = grpc.insecure_channel(setup.target, setup.options)
-        else:
-            channel = grpc.secure_channel(setup.target, setup.credentials, setup.options)
+        setup = self._endpoint_set.setup(subchannel.endpoint)
+        channel = open_channel(grpc, setup, subchannel)
         watched = WatchedChannel(channel, _watcher(subchannel, setup.server_name, changed))
         with self._lock:
             subchannel.attach(GrpcioConnection(channel, subchannel, self._workers))

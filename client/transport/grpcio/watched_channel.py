@@ -8,10 +8,9 @@ from typing import Final, TypeAlias
 
 import grpc
 
-Watcher: TypeAlias = Callable[[grpc.ChannelConnectivity], None]
+from .channels import CLOSE_SECONDS
 
-UNWATCHED_SECONDS: Final = 5.0
-"""The maximum wait for grpcio's watcher threads to exit. They take 0.2 s on an idle machine."""
+Watcher: TypeAlias = Callable[[grpc.ChannelConnectivity], None]
 
 
 class _Token:
@@ -36,7 +35,8 @@ class WatchedChannel:
 
     def __init__(self, channel: grpc.Channel, watcher: Watcher) -> None:
         self.channel: Final = channel
-        self._watcher: Final = _in_no_context(watcher)
+        self._watcher: Watcher = lambda connectivity: Context().run(watcher, connectivity)
+        """Runs in an empty context, so that nothing it starts keeps the token alive."""
         self._unwatched = threading.Event()
         self._unwatched.set()
         self._last: threading.Thread | None = None
@@ -66,16 +66,7 @@ class WatchedChannel:
 
     def await_unwatched(self) -> None:
         """Wait for grpcio's threads to exit."""
-        self._unwatched.wait(UNWATCHED_SECONDS)
+        self._unwatched.wait(CLOSE_SECONDS)
         last, self._last = self._last, None
         if last is not None and last is not threading.current_thread():
-            last.join(UNWATCHED_SECONDS)
-
-
-def _in_no_context(watcher: Watcher) -> Watcher:
-    """Run a watcher in an empty context, so that nothing it starts keeps the token alive."""
-
-    def call(connectivity: grpc.ChannelConnectivity) -> None:
-        Context().run(watcher, connectivity)
-
-    return call
+            last.join(CLOSE_SECONDS)
