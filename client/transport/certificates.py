@@ -54,13 +54,14 @@ class Certificates:
             from cryptography import x509
             from cryptography.exceptions import UnsupportedAlgorithm
             from cryptography.hazmat.primitives import serialization
-
-            from . import pkcs8
         except ImportError as error:
             problem = f"requires cryptography with the grpcio transport: {install('keys')}"
             raise ConfigError("key_password", problem) from error
         try:
-            key = pkcs8.load_encrypted_key(self.key, self.key_password.encode())
+            # Validating a 4096-bit RSA key takes about 0.3 s, and this key is the application's own
+            key = serialization.load_pem_private_key(
+                self.key, self.key_password.encode(), unsafe_skip_rsa_key_validation=True
+            )
         except (ValueError, UnsupportedAlgorithm) as error:
             self._check_pair()
             raise ConfigError("key", f"cannot be decrypted: {error}") from error

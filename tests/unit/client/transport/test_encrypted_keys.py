@@ -1,20 +1,15 @@
 """An encrypted key is decrypted once for each version of the files, and not on the event loop."""
 
-import hashlib
 import socket
 import ssl
 import threading
-from base64 import b64decode, b64encode
-from contextlib import suppress
 from unittest.mock import patch
 
 import pytest
 from cryptography.hazmat.primitives import serialization
-from hypothesis import given
-from hypothesis import strategies as st
 
 from etcd_pinwheel import AsyncClient, Client, ConfigError, NotSent
-from etcd_pinwheel.client.transport import certificates, pkcs8
+from etcd_pinwheel.client.transport import certificates
 from tests.support.certificates import sign
 from tests.support.waiting import eventually_async
 
@@ -45,14 +40,14 @@ def decryptions(monkeypatch):
     def record(owner, name):
         original = getattr(owner, name)
 
-        def recording(*arguments):
+        def recording(*arguments, **options):
             threads.append(threading.current_thread())
-            return original(*arguments)
+            return original(*arguments, **options)
 
         monkeypatch.setattr(owner, name, recording)
 
     record(ssl.SSLContext, "load_cert_chain")
-    record(pkcs8, "load_encrypted_key")
+    record(serialization, "load_pem_private_key")
     return threads
 
 
@@ -124,25 +119,3 @@ def test_a_lack_of_file_descriptors_is_not_remembered(tmp_path, refusing, logged
     logged.clear()
     assert endpoint_set.setup(endpoint) is not first
     assert logged == []
-
-
-@pytest.fixture(scope="module")
-def key(tmp_path_factory):
-    return sign(tmp_path_factory.mktemp("pems"), "mine").key
-
-
-def test_the_usual_format_is_derived_without_the_gil(key):
-    block = encrypted(key)
-    with patch.object(hashlib, "pbkdf2_hmac", wraps=hashlib.pbkdf2_hmac) as spy:
-        assert pkcs8.load_encrypted_key(block, b"sesame").public_key() == key.public_key()
-    spy.assert_called_once()
-
-
-@given(st.integers(0, 250), st.integers(0, 20), st.binary(max_size=4))
-def test_a_damaged_key_raises_value_error(key, at, removed, inserted):
-    begin, *body, end = encrypted(key).splitlines()
-    der = b64decode(b"".join(body))
-    block = b"\n".join([begin, b64encode(der[:at] + inserted + der[at + removed :]), end])
-    # The damage may have raised the number of iterations
-    with patch.object(hashlib, "pbkdf2_hmac", return_value=bytes(32)), suppress(ValueError):
-        pkcs8._decrypt(block, b"sesame")
