@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
 from tenacity import BaseRetrying, Future, RetryAction, RetryCallState, Retrying, wait_none
-from tenacity.stop import stop_base
 
 from ...protos.rpc import Rpc
 from ..arguments import is_async
@@ -69,18 +68,6 @@ def to_retry_policy(value: RetryPolicyLike | None) -> RetryPolicy | None:
     )
 
 
-class stop_before_deadline(stop_base):  # noqa: N801 (tenacity's naming)
-    """A stop strategy that gives up when the next attempt would start too late."""
-
-    def __init__(self, deadline: float) -> None:
-        self._deadline = deadline
-
-    def __call__(self, retry_state: RetryCallState) -> bool:
-        assert retry_state.outcome_timestamp is not None
-        starts = retry_state.outcome_timestamp + retry_state.upcoming_sleep
-        return starts > self._deadline - MIN_ATTEMPT_SECONDS
-
-
 _RETRYING: Final = Retrying()
 """tenacity's state must refer to a controller. This one never runs."""
 
@@ -102,7 +89,7 @@ class RetryState(RetryCallState):
         self.start_time = started
         self._policy = policy
         self._wait = policy.wait or wait
-        self._stop_in_time = stop_before_deadline(deadline)
+        self._deadline = deadline
 
     def next_delay(
         self, error: EtcdError, attempts: int, endpoints: int, now: float
@@ -116,7 +103,8 @@ class RetryState(RetryCallState):
             raise ValueError(f"a wait strategy must return 0 or more seconds; got {delay!r}")
         self.upcoming_sleep = delay = delay if self._policy.wait else max(delay, self.min_seconds)
         stop = self._policy.stop
-        if self._stop_in_time(self) or (stop is not None and stop(self)):
+        is_too_late = now + delay > self._deadline - MIN_ATTEMPT_SECONDS
+        if is_too_late or (stop is not None and stop(self)):
             return None
         self.next_action = RetryAction(delay)
         self.idle_for += delay
