@@ -4,9 +4,7 @@ from random import Random
 from typing import Final
 
 from ...base import environment
-from .backoff import Backoff
 
-FIRST_POLL_SECONDS: Final = 0.005
 MAX_POLL_SECONDS: Final = 0.1
 
 
@@ -14,20 +12,14 @@ class RetryLimiter:
     """A non-blocking semaphore that limits a client's concurrent retries.
 
     When a member dies under load, all of its requests are retried on the other members at once.
-    Requests over the limit poll for a free slot with backoff. First attempts are not limited.
+    Requests over the limit poll for a free slot. First attempts are not limited.
     """
 
     def __init__(self, limit: int, random: Random) -> None:
         self._limit = limit
         self._lock = environment.new_lock()
         self._taken = 0
-        self._backoff = Backoff(
-            random,
-            first_seconds=FIRST_POLL_SECONDS,
-            max_seconds=MAX_POLL_SECONDS,
-            jitter=0.5,
-            only_shorter=True,
-        )
+        self._random = random
 
     def try_acquire(self) -> bool:
         """Acquire a slot if one is free. Call :meth:`release` when the attempt ends."""
@@ -43,6 +35,6 @@ class RetryLimiter:
             assert self._taken > 0
             self._taken -= 1
 
-    def poll_delay(self, polls: int) -> float:
-        """Return the delay before the next poll, given the number of unsuccessful polls."""
-        return self._backoff.seconds(polls)
+    def poll_delay(self) -> float:
+        """Return the delay before the next poll. It is random, so that the polls are spread out."""
+        return self._random.uniform(0.0, MAX_POLL_SECONDS)

@@ -143,14 +143,12 @@ class RetryInterceptor(Interceptor):
 
     def acquire_permit(self, call: Call) -> Flow[bool]:
         """Wait for a permit. Return False if time runs out first."""
-        polls = 0
         while not self.try_permit(call):
-            polls += 1
             left = call.time_left - MIN_ATTEMPT_SECONDS
             if left <= 0:
                 return False
             with call.waiting("backoff"):
-                yield Sleep(min(self._limiter.poll_delay(polls), left))
+                yield Sleep(min(self._limiter.poll_delay(), left))
         return True
 
     def release_permit(self, call: Call) -> None:

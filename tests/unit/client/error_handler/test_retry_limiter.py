@@ -6,11 +6,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import ConnectionLost, OutcomeUnknown, TimedOut
-from etcd_pinwheel.client.error_handler.retry_limiter import (
-    FIRST_POLL_SECONDS,
-    MAX_POLL_SECONDS,
-    RetryLimiter,
-)
+from etcd_pinwheel.client.error_handler.retry_limiter import RetryLimiter
 from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send, Sleep
 from etcd_pinwheel.protos.errors import Code
@@ -32,15 +28,6 @@ def test_concurrent_retries_are_limited() -> None:
 def test_a_slot_that_was_not_acquired_is_not_released() -> None:
     with pytest.raises(AssertionError):
         RetryLimiter(2, Random(0)).release()
-
-
-def test_polling_for_a_slot_backs_off_with_jitter() -> None:
-    turns = RetryLimiter(2, Random(0))
-    first = {turns.poll_delay(1) for _ in range(50)}
-    last = {turns.poll_delay(looks) for looks in (20, 50, 10_000) for _ in range(50)}
-    assert FIRST_POLL_SECONDS / 2 <= min(first) < max(first) <= FIRST_POLL_SECONDS
-    assert MAX_POLL_SECONDS / 2 <= min(last) < max(last) <= MAX_POLL_SECONDS
-    assert len(first) > 40
 
 
 class Crowd:
