@@ -19,7 +19,6 @@ from ...protos.etcdserverpb import (
     RangeRequest,
     RangeResponse,
     RangeStreamResponse,
-    RequestOp,
     TxnRequest,
     TxnResponse,
     WatchCreateRequest,
@@ -107,18 +106,9 @@ class NamespaceInterceptor(Interceptor):
         for compare in request.compare:
             self._range(compare)
         for op in (*request.success, *request.failure):
-            self._op(op)
-
-    def _op(self, op: RequestOp) -> None:
-        match op.WhichOneof("request"):
-            case "request_put":
-                self._put(op.request_put)
-            case "request_range":
-                self._range(op.request_range)
-            case "request_delete_range":
-                self._range(op.request_delete_range)
-            case "request_txn":
-                self._txn(op.request_txn)
+            if which := op.WhichOneof("request"):
+                operation = getattr(op, which)
+                _REQUESTS[type(operation)](self, operation)
 
     # Responses
 
