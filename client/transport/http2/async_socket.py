@@ -309,5 +309,5 @@ class Wire(asyncio.Protocol):
         if self._timer is not None:
             self._timer.cancel()
         self._check_at = moment
-        if moment < now + 1e6:
+        if moment < math.inf:
             self._timer = self.loop.call_later(moment - now, self._check_alive)

@@ -24,7 +24,7 @@ from typing import Any, Final, Protocol
 from ....base import environment
 from ....http2.client import DEFERRED_FLUSH_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
-from ...platforms import POLLIN, POLLOUT
+from ...platforms import MAX_WAIT_SECONDS, POLLIN, POLLOUT
 from ...process.clock import request_clock
 from ...process.interrupts import SignalDeferred, max_wait_seconds, resumable_wait, run_handlers
 from ...process.jobs import locked
@@ -39,7 +39,6 @@ BUSY_SECONDS: Final = 0.2
 FRESH_SECONDS: Final = 0.001
 """A socket that was read so recently need not be checked before a call."""
 CLOSED: Final = "the connection was closed"
-_MAX_POLL_MS: Final = 2**31 - 1
 
 
 class Waiter(Protocol):
@@ -402,6 +401,4 @@ def release(lock: Any) -> None:
 
 def _milliseconds(seconds: float) -> int:
     """Convert a timeout to milliseconds for ``poll``, rounding up."""
-    if seconds <= 0:
-        return 0
-    return math.ceil(seconds * 1000) if seconds < 1e6 else _MAX_POLL_MS
+    return math.ceil(min(max(seconds, 0.0), MAX_WAIT_SECONDS) * 1000)

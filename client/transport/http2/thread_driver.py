@@ -205,10 +205,7 @@ class Http2Connection:
 
     def _connected(self, timeout_seconds: float | None) -> SharedSocket:
         """Wait for the connection. Raises AttemptFailed on failure or timeout."""
-        if timeout_seconds is None:
-            self._settled.wait()
-        else:
-            self._settled.wait(timeout_seconds)
+        self._settled.wait(math.inf if timeout_seconds is None else timeout_seconds)
         if self._socket is None:
             text = self._failed or "timed out waiting for the connection"
             raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
