@@ -4,7 +4,7 @@
   ``handover`` moves a flow to another thread while a signal handler runs.
 - Background work: ``background``, ``workers`` and ``timers`` run it, ``contexts`` gives it context
   variables, and ``uwsgi`` checks that it can run. ``waiting`` has the synchronization primitives.
-- Reports to the application: ``events``, ``callbacks`` and ``warning``.
+- Reports to the application: ``events`` and ``callbacks``.
 
 ``async_loop`` finds the running event loop, and ``async_resolver`` looks up host names. Each other
 ``async_*`` module is the asyncio counterpart of the module without the prefix.
