@@ -78,22 +78,6 @@ class SetBalancerTimer:
     time: float
 
 
-class CheckQuorum(NamedTuple):
-    """Action: send one linearizable read. The result arrives as :class:`QuorumChecked`.
-
-    The read needs no permission.
-
-    Args:
-        endpoint: The endpoint to check.
-        timeout_seconds: How long to wait for the response.
-        require_leader: Fail at once if the member has no leader, instead of waiting for one.
-    """
-
-    endpoint: Endpoint
-    timeout_seconds: float
-    require_leader: bool = False
-
-
 class FindLeader(NamedTuple):
     """Action: ask a member for its leader with Status. The result arrives as :class:`LeaderFound`.
 
@@ -106,42 +90,7 @@ class FindLeader(NamedTuple):
     timeout_seconds: float
 
 
-@dataclass(frozen=True, slots=True)
-class WakeCalls:
-    """Action: let the waiting calls ask for an endpoint again. Events do this anyway."""
-
-
-class OpenCandidate(NamedTuple):
-    """Action: open another connection to an endpoint, and switch to it if it reaches a quorum.
-
-    A switch arrives as ``Disconnected`` and ``Connected``. Streams move, and calls finish.
-    """
-
-    endpoint: Endpoint
-    timeout_seconds: float
-
-
-class CloseCandidates(NamedTuple):
-    """Action: close an endpoint's candidates, and keep its existing connection."""
-
-    endpoint: Endpoint
-
-
-class CheckStreams(NamedTuple):
-    """Action: from now on, let each new watch stream ask its member for a sign of life.
-
-    A stream without a response reports :class:`CallOverdue`, and moves if another one gets one.
-
-    Args:
-        interval_seconds: The time between two checks of a stream. Zero disables them.
-    """
-
-    interval_seconds: float
-
-
 Action: TypeAlias = Connect | Disconnect | Drain | Probe | SetBalancerTimer
 
-RequestAwareAction: TypeAlias = (
-    Action | CheckQuorum | FindLeader | WakeCalls | OpenCandidate | CloseCandidates | CheckStreams
-)
+RequestAwareAction: TypeAlias = Action | FindLeader
 """The actions of a :class:`RequestAwareBalancer`."""

@@ -31,7 +31,7 @@ The built-in policies use different parts of the interface:
   ``pinned_multi`` also uses ``done`` if it switches on errors.
 - ``pinned_single`` adds ``FailedOver``, ``Probe`` (before it pins an endpoint again) and
   ``SetBalancerTimer`` (to expire entries of its unhealthy list).
-- ``health_aware`` is request-aware and uses everything.
+- ``health_aware`` is request-aware, and leaves failover to the driver through its ``safeguards``.
 """
 
 from collections.abc import Mapping, Sequence
@@ -40,18 +40,13 @@ from typing import Literal, NamedTuple, Protocol, TypeAlias
 
 from .actions import (
     Action,
-    CheckQuorum,
-    CheckStreams,
-    CloseCandidates,
     Connect,
     Disconnect,
     Drain,
     FindLeader,
-    OpenCandidate,
     Probe,
     RequestAwareAction,
     SetBalancerTimer,
-    WakeCalls,
 )
 from .descriptions import (
     Consistency,
@@ -65,34 +60,21 @@ from .descriptions import (
     ResponseHeader,
 )
 from .events import (
-    CallOverdue,
-    CallWaiting,
-    CandidateConnected,
     Connected,
     Disconnected,
     EndpointsChanged,
     Event,
     FailedOver,
     GoingAway,
-    HandshakeCompleted,
     LeaderFound,
     Probed,
-    ProposalDropped,
-    QuorumChecked,
     RequestAwareEvent,
-    StreamsChanged,
     TimerFired,
 )
 
 __all__ = [
     "Action",
     "Balancer",
-    "CallOverdue",
-    "CallWaiting",
-    "CandidateConnected",
-    "CheckQuorum",
-    "CheckStreams",
-    "CloseCandidates",
     "Connect",
     "Connected",
     "Consistency",
@@ -108,17 +90,13 @@ __all__ = [
     "Failure",
     "FindLeader",
     "GoingAway",
-    "HandshakeCompleted",
     "Health",
     "Identity",
     "LeaderFound",
     "MonotonicReads",
-    "OpenCandidate",
     "PickInfo",
     "Probe",
     "Probed",
-    "ProposalDropped",
-    "QuorumChecked",
     "RequestAwareAction",
     "RequestAwareBalancer",
     "RequestAwareEvent",
@@ -126,9 +104,7 @@ __all__ = [
     "ResponseHeader",
     "Safeguards",
     "SetBalancerTimer",
-    "StreamsChanged",
     "TimerFired",
-    "WakeCalls",
 ]
 
 
@@ -218,10 +194,6 @@ class Balancer(Protocol):
         ...
 
 
-class Omitted(float):
-    """A default value that can be told apart from the same number passed explicitly."""
-
-
 MonotonicReads: TypeAlias = Literal["off", "best_effort", "strict"]
 
 
@@ -234,6 +206,13 @@ class Safeguards(NamedTuple):
     """The extra load that hedged reads may cause, as a fraction of the successful requests."""
     monotonic_reads: MonotonicReads = "off"
     """What to do about a serializable read that is older than a revision already seen."""
+    probe_interval: float = 0.0
+    """Seconds between routine checks. Unless it is 0, the driver fails over by itself: it checks
+    and ejects members, moves their streams, and adds them to ``tried``."""
+    stream_check_interval: float = 0.0
+    """Seconds between the requests that ask a watch stream for a sign of life, or 0 for none."""
+    holds_writes: bool = False
+    """Let writes wait while the driver's checks cannot confirm a leader."""
 
 
 class RequestAwareBalancer(Balancer, Protocol):
@@ -264,7 +243,7 @@ class RequestAwareBalancer(Balancer, Protocol):
         Args:
             request: The description of the request.
             now: Monotonic time in seconds.
-            tried: Endpoints that this call has already used, most recent last.
+            tried: Endpoints that this call has used or that the driver suspects, worst last.
 
         Returns:
             The endpoint, or None to make the call wait.

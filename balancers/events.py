@@ -9,7 +9,6 @@ from .descriptions import (
     Failure,
     Health,
     Identity,
-    PickInfo,
 )
 
 
@@ -94,40 +93,6 @@ class TimerFired:
 Event: TypeAlias = EndpointsChanged | Connected | Disconnected | Probed | FailedOver | TimerFired
 
 
-class CallWaiting(NamedTuple):
-    """Event: a call got no endpoint. It asks again after :class:`WakeCalls` or any other event.
-
-    Args:
-        request: The waiting request.
-    """
-
-    request: PickInfo
-
-
-class StreamsChanged(NamedTuple):
-    """Event: a stream that :class:`Drain` can move has opened or ended.
-
-    Args:
-        endpoint: The stream's endpoint.
-        streams: The number of such streams that the endpoint has now.
-    """
-
-    endpoint: Endpoint
-    streams: int
-
-
-class QuorumChecked(NamedTuple):
-    """Event: a :class:`CheckQuorum` has finished.
-
-    Args:
-        endpoint: The checked endpoint.
-        health: The result. ``has_leader`` is true if the member served the read.
-    """
-
-    endpoint: Endpoint
-    health: Health
-
-
 class LeaderFound(NamedTuple):
     """Event: a :class:`FindLeader` has finished.
 
@@ -142,49 +107,11 @@ class LeaderFound(NamedTuple):
     denied: bool = False
 
 
-class HandshakeCompleted(NamedTuple):
-    """Event: an endpoint has accepted a connection, whose cluster ID check begins."""
-
-    endpoint: Endpoint
-
-
-class CallOverdue(NamedTuple):
-    """Event: a stream or a call that is safe to retry waits for this endpoint. It may repeat."""
-
-    endpoint: Endpoint
-    is_bulky: bool = False
-    """Whether the call is a large write; see :class:`PickInfo`."""
-
-
 class GoingAway(NamedTuple):
     """Event: a member with streams has sent GOAWAY. They stay on it until a :class:`Drain`."""
 
     endpoint: Endpoint
 
 
-class ProposalDropped(NamedTuple):
-    """Event: a member rejected a write as a leader does during a transfer. A retry follows."""
-
-    endpoint: Endpoint
-
-
-class CandidateConnected(NamedTuple):
-    """Event: an :class:`OpenCandidate` has reached a voting member of the client's cluster."""
-
-    endpoint: Endpoint
-    identity: Identity
-
-
-RequestAwareEvent: TypeAlias = (
-    Event
-    | CallWaiting
-    | StreamsChanged
-    | QuorumChecked
-    | LeaderFound
-    | HandshakeCompleted
-    | CallOverdue
-    | GoingAway
-    | ProposalDropped
-    | CandidateConnected
-)
+RequestAwareEvent: TypeAlias = Event | LeaderFound | GoingAway
 """The events of a :class:`RequestAwareBalancer`."""

@@ -1,53 +1,65 @@
 """The public class of the ``health_aware`` policy."""
 
 from collections.abc import Mapping, Sequence
-from functools import partial
 from random import Random
 from typing import Final
 
-from ..adapter import SharesWithDriver
 from ..api import (
     Action,
+    Connect,
+    Connected,
     Consistency,
+    Disconnect,
+    Disconnected,
     DoneInfo,
+    Drain,
     Endpoint,
+    EndpointsChanged,
     EndpointStatus,
     Event,
     Failure,
+    GoingAway,
+    LeaderFound,
     PickInfo,
     RequestAwareAction,
     RequestAwareEvent,
+    RequestKind,
     Safeguards,
 )
-from .basic_bridge import BasicBridge
 from .options import HealthAwareOptions
-from .policy import Policy
+from .router import Router
 
 
-class HealthAware(SharesWithDriver):
+class HealthAware:
     """Balancer that routes by leadership, latency and load, and avoids unhealthy members.
 
     A subclass may override :meth:`update`, :meth:`pick` and :meth:`done`, or their request-aware
     counterparts. It keeps this class's routing for everything that it passes to ``super()``.
 
     Args:
-        random: Source of randomness for picks and jitter.
+        random: Source of randomness for picks.
         options: Tuning options. None uses the defaults.
     """
 
     def __init__(self, random: Random, options: HealthAwareOptions | None = None) -> None:
         self._options = options = options or HealthAwareOptions()
         # Mangled, so that the attributes of a subclass cannot collide with them
-        self.__policy = policy = Policy(random, options, partial(_is_unchanged, self))
-        self.__bridge = BasicBridge(self, policy)
-        self.__route: Policy | BasicBridge = policy
-        """The receiver of requests: the bridge only if ``pick`` or ``done`` is overridden."""
-        self._share_with_driver(policy.members.budget, policy.pickers.by_kind)
+        self.__router = Router(random, options)
+        self.__request: PickInfo | None = None
+        """The request that is passing through :meth:`pick`."""
 
     @property
     def safeguards(self) -> Safeguards:
-        """The cluster ID check, hedged reads and monotonic reads, as the options set them."""
-        return Safeguards(True, self._options.hedge_ratio, self._options.monotonic_reads)
+        """Failover, the cluster ID check, hedged reads and monotonic reads."""
+        options = self._options
+        return Safeguards(
+            verify_cluster=True,
+            hedge_ratio=options.hedge_ratio,
+            monotonic_reads=options.monotonic_reads,
+            probe_interval=options.probe_interval,
+            stream_check_interval=options.stream_check_interval,
+            holds_writes=options.leader_aware,
+        )
 
     @property
     def balances_addresses(self) -> bool:
@@ -70,12 +82,12 @@ class HealthAware(SharesWithDriver):
         Returns:
             The actions for the driver to execute, in order.
         """
-        if not isinstance(event, Event):
-            return self.__policy.update_for(event, now)
-        # An event precedes every pick, so this also finds methods that were set on the instance
-        methods = tuple(getattr(each, "__func__", None) for each in (self.pick, self.done))
-        self.__route = self.__policy if methods == _OWN_METHODS else self.__bridge
-        return self.__policy.update_for(event, now, self.update(event, now))
+        match event:
+            case GoingAway(endpoint):
+                return [Drain(endpoint)]  # a member waits for its streams before it stops
+            case LeaderFound():
+                self.__router.leader_found(event)
+        return self.update(event, now) if isinstance(event, Event) else ()
 
     def pick_for(
         self, request: PickInfo, now: float, tried: Sequence[Endpoint] = ()
@@ -85,17 +97,23 @@ class HealthAware(SharesWithDriver):
         Args:
             request: The description of the request.
             now: Monotonic time in seconds.
-            tried: Endpoints that this call has already used, most recent last.
+            tried: Endpoints that this call has used or that the client suspects, worst last.
 
         Returns:
             The endpoint, or None if the call has to wait.
         """
-        return self.__route.pick_for(request, now, tried)
+        if self.__request is not None:  # an override of pick has called this method
+            return self.__router.pick(request, now, tried)
+        self.__request = request
+        try:
+            return self.pick(request.consistency, now, tried)
+        finally:
+            self.__request = None
 
     def done_for(
         self, endpoint: Endpoint, outcome: DoneInfo, now: float
     ) -> Sequence[RequestAwareAction]:
-        """Record the outcome of a request, which may eject or restore a member.
+        """Record the outcome of a request, and pass it to :meth:`done`.
 
         Args:
             endpoint: The endpoint that :meth:`pick_for` returned.
@@ -105,32 +123,9 @@ class HealthAware(SharesWithDriver):
         Returns:
             The actions for the driver to execute, in order.
         """
-        return self.__route.done_for(endpoint, outcome, now)
-
-    def holds_request(self, request: PickInfo, now: float) -> bool:
-        """Report whether a request is held back on purpose, as opposed to lacking a connection.
-
-        Args:
-            request: The description of the request.
-            now: Monotonic time in seconds.
-
-        Returns:
-            True for a write while the leader is in doubt.
-        """
-        return self.__policy.holds_request(request, now)
-
-    def avoids_endpoint(self, endpoint: Endpoint, now: float) -> bool:
-        """Report whether a member is to blame for its late responses, so that retries start early.
-
-        Args:
-            endpoint: The endpoint of an attempt in flight.
-            now: Monotonic time in seconds.
-
-        Returns:
-            True if the member has left the rotation.
-        """
-        member = self.__policy.members.by_endpoint.get(endpoint)
-        return member is not None and member.health.is_out
+        lookup = self.__router.measure(endpoint, outcome, now)
+        actions = self.done(endpoint, outcome.failure, outcome.seconds, now)
+        return [*actions, *lookup] if lookup else actions
 
     def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
         """Report the status of every endpoint.
@@ -139,9 +134,9 @@ class HealthAware(SharesWithDriver):
             now: Monotonic time in seconds.
 
         Returns:
-            The status of each endpoint, including its latency and ejection reason.
+            The status of each endpoint, including its latency. The client adds the ejections.
         """
-        return self.__policy.standings(now)
+        return self.__router.standings()
 
     # The basic interface
 
@@ -155,7 +150,15 @@ class HealthAware(SharesWithDriver):
         Returns:
             The actions for the driver to execute, in order.
         """
-        return self.__policy.update(event, now)
+        match event:
+            case EndpointsChanged(endpoints):
+                removed = self.__router.set_endpoints(event)
+                return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in removed)]
+            case Connected(endpoint, identity):
+                self.__router.connected(endpoint, identity.member_id if identity else 0)
+            case Disconnected(endpoint):
+                self.__router.disconnected(endpoint)
+        return ()
 
     def pick(
         self, need: Consistency, now: float, tried: Sequence[Endpoint] = ()
@@ -169,14 +172,17 @@ class HealthAware(SharesWithDriver):
                 avoided if possible.
 
         Returns:
-            The endpoint, or None if none is connected or a write has to wait for the leader.
+            The endpoint, or None if none is connected.
         """
-        return self.__bridge.pick(need, now, tried)
+        request = self.__request
+        if request is None or request.consistency is not need:
+            request = _READS[need]
+        return self.__router.pick(request, now, tried)
 
     def done(
         self, endpoint: Endpoint, failure: Failure | None, seconds: float, now: float
     ) -> Sequence[Action]:
-        """Record an outcome as :meth:`done_for` does. Called directly, it assumes a small read.
+        """Record that a request is no longer in flight.
 
         Args:
             endpoint: The endpoint that :meth:`pick` returned.
@@ -187,17 +193,12 @@ class HealthAware(SharesWithDriver):
         Returns:
             The actions for the driver to execute, in order.
         """
-        return self.__bridge.done(endpoint, failure, seconds, now)
-
-
-def _is_unchanged(balancer: HealthAware) -> bool:
-    """Return False if a subclass or a mock has a method that must see every request."""
-    return all(
-        getattr(getattr(balancer, name), "__func__", None) is method
-        for name, method in _ORIGINALS.items()
-    )
+        self.__router.release(endpoint)
+        return ()
 
 
 _INTERFACE: Final = ("update", "pick", "done", "update_for", "pick_for", "done_for", "standings")
-_ORIGINALS: Final = {name: getattr(HealthAware, name) for name in _INTERFACE}
-_OWN_METHODS: Final = (HealthAware.pick, HealthAware.done)
+_READS: Final = {
+    Consistency.QUORUM: PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True),
+    Consistency.ANY_MEMBER: PickInfo(RequestKind.SERIALIZABLE_READ, is_small=True),
+}

@@ -7,12 +7,12 @@ from math import inf
 from typing import Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
-from ...balancers.budget import Budget, Work
 from ...protos.errors import AUTH_NOT_ENABLED, Code
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
+from ..liveness.budget import Budget
 from ..process.shared_work import shared_work
 from ..runtime.dispatcher import MIN_WAIT_SECONDS, Dispatcher
 from ..runtime.flow import AttemptFailed, Flow, Send, Sleep, Step, Stub, wrap_steps
@@ -183,7 +183,7 @@ class Login:
         assert isinstance(self.source, Password)
         url = connection.url
         while url in self.check_tokens and self.check_tokens[url] is None:
-            if self._budget.allows_trial(Work.LOGIN, self._clock(), is_draw=True):
+            if self._budget.allows(self._clock()):
                 break
             yield Sleep(RECHECK_SECONDS)
             self._dispatcher.check_open()

@@ -15,11 +15,11 @@ from math import inf
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-from ...balancers.budget import Budget, Work
 from ...protos.etcdserverpb import TxnRequest, TxnResponse
 from ...protos.rpcs import KV_TXN
-from ..error_handler.attempt_timeouts import PROXY_TRIES
 from ..error_handler.classification import TOKEN_REJECTIONS, is_unanswered
+from ..liveness.budget import Budget
+from ..liveness.signal import Signal
 from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import (
     AttemptFailed,
@@ -35,6 +35,7 @@ from ..runtime.in_flight import InFlight
 from .login import Login
 from .token import RESPONSE_SECONDS, ROUND_TRIPS, Token, reject_if_known
 
+PROXY_TRIES: Final = 5
 CONTROL_SECONDS: Final = 3.0
 """The timeout of the request without a token."""
 CHECK_SECONDS: Final = (ROUND_TRIPS + 1) * CONTROL_SECONDS
@@ -56,10 +57,12 @@ class TokenChecks:
         login: Login,
         dispatcher: Dispatcher,
         budget: Budget,
+        signal: Signal,
         metadata: Metadata,
         on_hang: Callable[[], None],
     ) -> None:
         self._budget = budget
+        self._signal = signal
         self._on_hang = on_hang
         self._login = login
         self._dispatcher = dispatcher
@@ -98,7 +101,7 @@ class TokenChecks:
                 return (yield step)
             if token.metadata[0] not in (step.metadata or ()):
                 return (yield step)
-            seconds = self._budget.cluster.suspect_after(RESPONSE_SECONDS, self._clock())
+            seconds = self._signal.limit(RESPONSE_SECONDS)
             seconds = min(seconds, (step.timeout_seconds or inf) / 2)
             outcome = yield step._replace(overdue_after=seconds)
             if type(outcome) is InFlight:
@@ -116,8 +119,7 @@ class TokenChecks:
             return
         if not (is_due and token.is_simple):
             return
-        waited_seconds = self._budget.cluster.suspect_after(RESPONSE_SECONDS, now)
-        if not (is_awaited or self._budget.allows(Work.CHECK, now - waited_seconds, now)):
+        if not (is_awaited or self._budget.allows(now)):
             return
         self._allowed_at[connection] = inf
         if is_awaited:

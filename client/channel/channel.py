@@ -1,7 +1,7 @@
 """The channel: the driver of a balancer (balancers/api.py), from which calls get a subchannel.
 
 The balancer is called under the dispatcher's lock, and its actions are deferred work. Every pick is
-reported back once, with :meth:`Channel.done` or :meth:`Channel.succeeded`.
+reported back once, with :meth:`Channel.done`.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -11,41 +11,35 @@ from math import inf
 from typing import Final
 
 from ...balancers import api
-from ...balancers.adapter import (
-    as_request_aware,
-    budget_of,
-    has_ejected,
-    holds_request,
-    is_request_aware,
-    pickers_of,
-)
-from ...balancers.api import DoneInfo, Failure, PickInfo
-from ...balancers.budget import Budget
-from ...balancers.timing import OVERLOAD_SECONDS
-from ...base import environment
+from ...balancers.adapter import as_request_aware, holds_request, is_request_aware
+from ...balancers.api import DoneInfo, Failure, PickInfo, RequestKind
 from ..endpoints import Endpoint, configured_url
-from ..error_handler.hedge_policy import HedgePolicy
 from ..errors import ClientClosed, ClientForked, ConfigError
+from ..liveness.budget import Budget
+from ..liveness.hedges import Hedges
+from ..liveness.signal import Signal
 from ..process import forks
 from ..process.clock import monotonic
 from ..runtime import events
 from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import Metadata
-from .candidates import Candidates
 from .checks import Checks, health
 from .cluster_guard import ClusterGuard
 from .endpoint_view import ConnectivityState, EndpointView, HeldWrites, combine_views
 from .history import Change, History
-from .patience import NO_PATIENCE, Patience
 from .pool import Pool
 from .reconnect_backoff import ReconnectBackoff
-from .state_changes import StateChanges, cause_of, describe_outcome, has_changed
+from .state_changes import StateChanges, cause_of, describe_outcome
 from .subchannel import Runtime, State, Subchannel, streams_on
-lazy from ...balancers.health_aware.picker import Picker
 lazy from ..auth import login
 lazy from ..auth.login import Login
 lazy from ..auth.sources import Source
+lazy from ..liveness.monitor import Monitor
 lazy from .certificate_user import CertificateUserCheck
+lazy from .supervisor import Supervisor
+
+_WRITE: Final = RequestKind.WRITE
+_LOCAL: Final = RequestKind.SERIALIZABLE_READ
 
 
 class Channel:
@@ -67,21 +61,17 @@ class Channel:
         credentials: Source | None = None,
         metadata: Metadata = (),
         has_certificate: bool = False,
-        patience: Patience = NO_PATIENCE,
+        has_pings: bool = False,
     ) -> None:
         self._balancer = balancer
         self._aware = as_request_aware(balancer)
         """The balancer, behind an adapter if it is not request-aware."""
-        self._pickers: Sequence[Picker | None] = pickers_of(balancer)
-        self._unreported = 0
-        """The successes that a picker has taken since the last report to the hedge policy."""
         self.safeguards: api.Safeguards = getattr(self._aware, "safeguards", api.Safeguards())
         self.reads_headers = is_request_aware(balancer) or cluster_id is not None
         """Whether anything needs the headers of responses."""
-        shared = budget_of(balancer)
-        self.budget = budget = Budget(_draw) if shared is None else shared
-        self._measures_latency = shared is None
-        self.hedges = HedgePolicy(self.safeguards.hedge_ratio, budget)
+        self.signal = Signal()
+        self.budget = budget = Budget(self.signal)
+        self.hedges = Hedges(self.safeguards.hedge_ratio, budget)
         self._zone = zone
         self._clock = clock
         self._idle_clock = idle_clock or clock
@@ -91,13 +81,11 @@ class Channel:
         self._changes = StateChanges(dispatcher.logs, clock, on_ejection)
         self.login: Login | None = None
         if credentials is not None:
-            self.login = login.Login(
-                credentials, dispatcher, budget, is_patient=patience.for_logins
-            )
+            self.login = login.Login(credentials, dispatcher, budget, is_patient=has_pings)
         self.history = history = History(dispatcher, cluster_id or 0)
         history.subscribe(self._history_changed)
         self.checks = Checks(
-            self.login, dispatcher, history, budget, self._ready, metadata, has_certificate
+            self.login, dispatcher, history, budget, self.signal, metadata, has_certificate
         )
         self.guard = ClusterGuard(self.safeguards.verify_cluster, history, dispatcher.log)
         self.sampled_version: str | None = None
@@ -107,20 +95,24 @@ class Channel:
             self,
             runtime,
             *parts,
-            budget,
             new_backoff=new_backoff,
             idle_clock=self._idle_clock,
             resolves_names=resolves_names,
-            patience=patience if budget is shared else NO_PATIENCE,
+            is_patient=bool(self.safeguards.probe_interval),
         )
-        self._candidates = Candidates(self, self.pool, *parts)
+        self._supervisor: Supervisor | None = None
+        """The driver of the liveness monitor, if the balancer's safeguards ask for one."""
+        if self.safeguards.probe_interval:
+            self._supervisor = Supervisor(
+                self.pool, *parts, self._changes, self.safeguards, self.signal, budget
+            )
+        self._monitor = self._supervisor.monitor if self._supervisor else None
         self._certificate_user: CertificateUserCheck | None = None
         if self.login and self.login.username is not None:
             self._certificate_user = CertificateUserCheck(
                 self.login, dispatcher, self.checks, self.pool
             )
         self._balancer_timer_at = inf
-        self.stream_check_seconds = 0.0
         self._held: set[object] = set()
         """The calls whose writes the balancer is holding."""
         self._total_held = 0
@@ -155,64 +147,59 @@ class Channel:
 
         Each pick must be reported back with :meth:`done`.
         """
-        dispatcher, pool = self.dispatcher, self.pool
+        dispatcher, monitor = self.dispatcher, self._monitor
         with dispatcher.lock:
             if dispatcher.closed_by is not None:
                 self.check_open()
-            picker = None if tried else self._pickers[request.kind]
-            if picker is None or (url := picker.pick(request, now)) is None:
-                url = self._aware.pick_for(request, now, tried)
-            picked = None if url is None else pool.current[url]
-            # A busy subchannel is not idle, which saves reading the clock
-            if picked and (
-                (picked.in_flight and picked.state is State.READY) or pool.refresh(picked)
-            ):
+            if monitor is None:
+                picked = self._pick(request, now, tried)
+            else:
+                picked = self._pick_trusted(monitor, request, now, tried)
+            if picked:
                 picked.in_flight += 1
-                return picked
-            if picked and (picked := self._pick_another(picked.url, request, now, tried)):
-                picked.in_flight += 1
+                if not dispatcher.has_work:
+                    return picked
             elif not request.is_extra:
-                for each in pool.current.values():
+                for each in self.pool.current.values():
                     each.record.backoff.bring_forward(now)
-                self._defer(self._aware.update_for(api.CallWaiting(request), now))
+                if monitor:
+                    monitor.search(now)
         dispatcher.run()  # including what an interrupted caller left behind
         return picked
 
-    def _pick_another(
-        self, url: str | None, request: PickInfo, now: float, tried: Sequence[str]
+    def _pick_trusted(
+        self, monitor: Monitor[Subchannel], request: PickInfo, now: float, tried: Sequence[str]
     ) -> Subchannel | None:
-        """Skip the connections that are being replaced. The lock is held."""
-        skipped: list[str] = []
-        while url is not None and not self.pool.refresh(self.pool.current[url]):
+        """Pick with the suspects as a last resort, unless a write has to wait."""
+        if now >= monitor.review_at:
+            monitor.review(now)
+        if monitor.is_in_doubt and request.kind is _WRITE and monitor.holds_writes(now):
+            return None
+        avoided = monitor.avoided_locally if request.kind is _LOCAL else monitor.avoided
+        picked = self._pick(request, now, (*tried, *avoided) if avoided else tried)
+        if picked is None and avoided and request.min_revision:  # only a suspect may be current
+            picked = self._pick(request, now, tried)
+        if picked and request.is_small:
+            monitor.sent(picked.liveness, request, now)
+        return picked
+
+    def _pick(self, request: PickInfo, now: float, tried: Sequence[str]) -> Subchannel | None:
+        """Ask the balancer, and skip the connections that are being replaced."""
+        skipped: tuple[str, ...] = ()
+        while (url := self._aware.pick_for(request, now, tried)) is not None:
+            picked = self.pool.current[url]
+            # A busy subchannel is not idle, which saves reading the clock
+            if (picked.in_flight and picked.state is State.READY) or self.pool.refresh(picked):
+                return picked
             self._defer(self._aware.done_for(url, DoneInfo(request, Failure.CANCELLED, 0.0), now))
             if url in skipped:
-                return None
-            skipped.append(url)
-            url = self._aware.pick_for(request, now, (*tried, *skipped))
-        return None if url is None else self.pool.current[url]
-
-    def succeeded(
-        self,
-        subchannel: Subchannel,
-        request: PickInfo,
-        header: api.ResponseHeader | None,
-        sent_at: float,
-        now: float,
-    ) -> None:
-        """Report a success to the balancer's picker, or else like :meth:`done`."""
-        if picker := self._pickers[request.kind]:
-            with self.dispatcher.lock:
-                is_busy = subchannel.in_flight > 1
-                if is_busy and picker.succeeded(subchannel.url, request, header, sent_at, now):
-                    subchannel.record.calls += 1
-                    subchannel.in_flight -= 1
-                    self._unreported += 1
-                    return
-        self.done(subchannel, DoneInfo(request, None, now - sent_at, header), now)
+                break
+            skipped, tried = (*skipped, url), (*tried, url)
+        return None
 
     def done(self, subchannel: Subchannel, outcome: DoneInfo, now: float) -> None:
         """Report the outcome of a call that :meth:`pick` found a subchannel for."""
-        failure, header = outcome.failure, outcome.header
+        request, failure, _, header, lost_to_hedge = outcome
         with self.dispatcher.lock:
             subchannel.record.calls += 1
             subchannel.in_flight -= 1
@@ -220,33 +207,48 @@ class Channel:
                 subchannel.touch(self._idle_clock())
             if header is not None and header.member_id != subchannel.member_id:
                 subchannel.observe_member(header.member_id)
-            if failure is None and outcome.request.is_small:
-                if self._measures_latency:
-                    self.budget.responded(outcome.seconds, now)
-                if self.hedges.ratio:
-                    count, self._unreported = self._unreported + 1, 0
-                    self.hedges.succeeded(outcome.request.kind, outcome.seconds, now, count)
+            may_release = self._monitor is not None and self._monitor.is_in_doubt
+            is_news = self._measure(subchannel, outcome, now)
             actions = self._aware.done_for(subchannel.url, outcome, now)
-            if failure is None and not actions and subchannel.state is State.READY:
+            if failure is None and not (actions or is_news) and subchannel.state is State.READY:
                 return  # the usual case
-            if failure is Failure.UNAVAILABLE and outcome.seconds <= OVERLOAD_SECONDS:
-                self.budget.responded(outcome.seconds, now)  # a slow one may await an election
-            is_from_hedge = outcome.lost_to_hedge or outcome.request.is_extra
+            is_from_hedge = lost_to_hedge or request.is_extra
             if failure is not None and not (is_from_hedge and failure is Failure.CANCELLED):
                 subchannel.record.failures += 1
             self._defer(actions, f"a call on {subchannel.url} ended: {describe_outcome(failure)}")
+        if is_news and may_release:
+            self.dispatcher.announce()
         self.dispatcher.logs.tell()
-        if actions:
+        if actions or is_news:
             self.dispatcher.run()
         self.pool.close_if_idle(subchannel)
         if failure is Failure.TIMED_OUT:
             self._check_token(subchannel)
 
-    def call_overdue(self, subchannel: Subchannel, *, is_bulky: bool) -> None:
-        """Report to the balancer that an attempt makes no progress. This wakes no call."""
+    def _measure(self, subchannel: Subchannel, outcome: DoneInfo, now: float) -> bool:
+        """Record an outcome for failover. Return whether it may change a decision."""
+        if outcome.failure is None:
+            self.budget.earn(now)
+            if outcome.request.is_small:
+                self.hedges.record(outcome.request.kind, now - outcome.seconds, now)
+                if not subchannel.liveness.is_ejected:  # or else only that member was slow
+                    self.signal.record(now - outcome.seconds, now)
+        return self._monitor is not None and self._monitor.ended(subchannel.liveness, outcome, now)
+
+    def stream_responded(self, seconds: float) -> None:
+        """Record the response to a stream's heartbeat. This needs no lock."""
+        now = self._clock()
+        self.signal.record(now - seconds, now)
+        self.budget.earn(now)
+
+    def doubt(self, subchannel: Subchannel, seconds_left: float = inf) -> None:
+        """Report that a stream or a call has waited too long for a connection.
+
+        ``seconds_left`` is the time until a lease is lost, whose failover needs no budget.
+        """
         with self.dispatcher.lock:
-            if subchannel.state is State.READY:
-                self.report(api.CallOverdue(subchannel.url, is_bulky))
+            if self._supervisor:
+                self._supervisor.doubt(subchannel, self._clock(), seconds_left)
         self.dispatcher.run()
         if subchannel.has_proxy or self.size == 1:  # or else another member is tried first
             self._check_token(subchannel)
@@ -260,15 +262,10 @@ class Channel:
             self.checks.tokens.unanswered(subchannel)
 
     def holds(self, request: PickInfo, now: float) -> bool:
-        """Return whether the balancer holds a request back although there is a connection."""
+        """Return whether a request that gets no subchannel is held back, or lacks a connection."""
         with self.dispatcher.lock:
             is_ready = any(each.state is State.READY for each in self.pool.current.values())
             return is_ready and holds_request(self._balancer, request, now)
-
-    def has_ejected(self, subchannels: Sequence[Subchannel]) -> bool:
-        """Return whether the balancer has ejected the endpoints of all these subchannels."""
-        with self.dispatcher.lock:
-            return all(has_ejected(self._balancer, e.url, self._clock()) for e in subchannels)
 
     def hold_started(self, call: object) -> None:
         """Count a call as a held write until :meth:`hold_ended`."""
@@ -286,16 +283,17 @@ class Channel:
 
     def failed_over(self, subchannel: Subchannel, failure: Failure) -> None:
         """Report to the balancer that the error handler wants a failover."""
-        if self.has_endpoint(subchannel.url):
-            self.handle(api.FailedOver(subchannel.url, failure))
+        if not self.has_endpoint(subchannel.url):
+            return
+        if self._monitor:
+            with self.dispatcher.lock:
+                self._monitor.failed(subchannel.liveness, failure, self._clock())
+        self.handle(api.FailedOver(subchannel.url, failure))
 
     def count_ready(self, besides: Sequence[Subchannel]) -> int:
         """Return the number of other subchannels that can take a call."""
         with self.dispatcher.lock:
             return sum(e.is_connected for e in self.pool.current.values() if e not in besides)
-
-    def _ready(self) -> list[Subchannel]:
-        return [each for each in self.pool.current.values() if each.state is State.READY]
 
     def _history_changed(self, change: Change) -> None:
         """Reopen all streams in another cluster, so that watches and leases notice it at once."""
@@ -345,11 +343,22 @@ class Channel:
             self.report(api.Connected(url, subchannel.identity))
         elif is_failing or before is ConnectivityState.READY:
             self.report(api.Disconnected(url, reason))
+            if self._monitor and before is ConnectivityState.READY:
+                self._monitor.lost(self._clock())
+
+    def report_ready(self, subchannel: Subchannel) -> None:
+        if self._supervisor:
+            self._supervisor.connected(subchannel, self._clock())
 
     def _poll(self, now: float) -> float:
         due_at = min(self._balancer_timer_at, self.pool.poll(now))
         if self._certificate_user is not None:
             due_at = min(due_at, self._certificate_user.poll(now))
+        if self._supervisor is not None:
+            due_at = min(due_at, self._supervisor.poll(now))
+            if cause := self._supervisor.take_change():
+                self._defer((), cause)
+                self.dispatcher.defer(self.dispatcher.logs.tell)
         return due_at
 
     def _on_timer(self, moment: float) -> None:
@@ -366,7 +375,7 @@ class Channel:
         for action in actions:
             self.dispatcher.defer(self._execute, action)
         if cause and self._changes.wanted:
-            self._changes.compare(self._balancer.standings(self._clock()), cause)
+            self._changes.compare(self._standings(), cause)
 
     def _execute(self, action: api.RequestAwareAction) -> None:
         with suppress(ClientClosed):
@@ -379,16 +388,8 @@ class Channel:
                     with self.dispatcher.lock:
                         subchannels = self.pool.all_of(url)
                     self.pool.drain(*subchannels)
-                case api.Probe() | api.CheckQuorum() | api.FindLeader():
+                case api.Probe() | api.FindLeader():
                     self._check(action)
-                case api.OpenCandidate(url, seconds):
-                    self._candidates.open(url, seconds)
-                case api.CloseCandidates(url):
-                    self._candidates.close(url)
-                case api.CheckStreams(seconds):
-                    self.stream_check_seconds = seconds
-                case api.WakeCalls():
-                    self.dispatcher.announce()
                 case api.SetBalancerTimer(moment):
                     self._balancer_timer_at = moment
 
@@ -396,7 +397,7 @@ class Channel:
         """Check an endpoint in the background, and report the result to the balancer."""
         if (current := self.pool.current.get(url := action.endpoint)) is None:
             return
-        subchannel, record = current, current.record
+        subchannel = current
         if isinstance(action, api.Probe) and action.fresh_connection:
             subchannel = self.pool.open_once(current.endpoint, url)
         registration = self.pool.register(subchannel)
@@ -407,9 +408,8 @@ class Channel:
             if is_void:  # the endpoint leads to another member by now
                 return
             if isinstance(event, api.Probed):
-                if has_changed(record.health, event.health):
-                    self.dispatcher.log(self._changes.changes.health, url, event.health)
-                record.set_health(event.health)
+                with self.dispatcher.lock:
+                    self._changes.record_health(current, event.health)
             self.handle(event)
 
         try:
@@ -430,9 +430,13 @@ class Channel:
         """Return whether a URL is among the current endpoints."""
         return url in self.pool.current
 
+    def _standings(self) -> Mapping[str, api.EndpointStatus]:
+        statuses = self._balancer.standings(self._clock())
+        return self._supervisor.overlay(statuses) if self._supervisor else statuses
+
     def views(self) -> dict[str, EndpointView]:
         """Return the state of every member. The lock is held."""
-        statuses = self._balancer.standings(self._clock())
+        statuses = self._standings()
         return {
             url: EndpointView(
                 url=url,
@@ -520,10 +524,6 @@ class Channel:
         if self.in_use:
             text = "this belongs to the parent of a forked process; create one in the child"
             self.dispatcher.forked(ClientForked(text))
-
-
-def _draw() -> float:
-    return environment.new_random().random()
 
 
 _channels: Final = forks.reset_in_child(Channel.forked)

@@ -105,7 +105,7 @@ class DnsName:
     def dial(self, subchannel: Subchannel) -> tuple[Address, ...]:
         """Record a connection attempt to a member, and return the member's known addresses."""
         self._has_dialed = True
-        self._is_suspect |= subchannel.state is State.CANDIDATE
+        self._is_suspect |= subchannel.state is State.SPARE
         return self.members.get(subchannel.url, ())
 
     # Lookups

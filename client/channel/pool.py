@@ -9,8 +9,7 @@ subchannel leaves through :meth:`Pool.replace`, in one of these cases:
    connection that has not completed a call.
 3. Its name resolves to another address while it is not connected. Its successor dials at once.
 4. The balancer disconnects it. Its successor is idle until the balancer connects again.
-5. A *candidate* takes its place: an extra connection that the balancer has opened to get past a
-   stalled member behind a load balancer, and that has reached a quorum.
+5. The *spare* connection takes its place (spare.py).
 6. Its endpoint is removed, or gets other TLS settings.
 
 Calls in flight finish on the old subchannel, unless a disconnect is not graceful. Its streams may
@@ -23,10 +22,10 @@ from typing import Final, Protocol
 from weakref import WeakMethod
 
 from ...balancers import api
-from ...balancers.budget import Budget
 from ...base.ordered_set import OrderedSet
 from ...protos.rpcs import KV_TXN
 from ..endpoints import Endpoint
+from ..liveness.limits import CHECK_SECONDS
 from ..runtime import events
 from ..runtime.dispatcher import Dispatcher
 from .checks import Checks
@@ -35,7 +34,6 @@ from .cluster_guard import ClusterGuard, ListMembers, Recheck
 from .connection import EarlyCall, EarlyRequest
 from .endpoint_view import ConnectivityState
 from .failure_reason import NO_RESPONSE, NO_SETTINGS, cause, lookup_pending
-from .patience import PATIENT_SECONDS, Patience, may_reconnect
 from .reconnect_backoff import ReconnectBackoff
 from .resolver import Resolver
 from .subchannel import (
@@ -71,9 +69,16 @@ class Listener(Protocol):
 
     def report_connectivity(self, subchannel: Subchannel, before: ConnectivityState) -> None: ...
 
+    def report_ready(self, subchannel: Subchannel) -> None: ...
+
 
 class Pool:
-    """The subchannels of one channel. ``idle_clock`` keeps running while the machine sleeps."""
+    """The subchannels of one channel. ``idle_clock`` keeps running while the machine sleeps.
+
+    A busy member still pays for a handshake that the client has given up. So with ``is_patient``,
+    an accepted connection may finish its handshake after its endpoint counts as failing, and an
+    overdue ping closes a connection only once another one has responded.
+    """
 
     def __init__(
         self,
@@ -82,12 +87,11 @@ class Pool:
         dispatcher: Dispatcher,
         checks: Checks,
         guard: ClusterGuard,
-        budget: Budget,
         *,
         new_backoff: Callable[[], ReconnectBackoff],
         idle_clock: Callable[[], float],
         resolves_names: bool,
-        patience: Patience,
+        is_patient: bool,
     ) -> None:
         self._listener = listener
         self._runtime = runtime
@@ -95,14 +99,12 @@ class Pool:
         self._checks = checks
         self._guard = guard
         self._new_backoff = new_backoff
-        self._handshake_seconds = PATIENT_SECONDS * patience.for_handshakes
-        self._may_reconnect = (
-            partial(may_reconnect, budget, dispatcher.clock) if patience.for_pings else None
-        )
+        self._is_patient = is_patient
+        self._handshake_seconds = CHECK_SECONDS if is_patient else 0.0
         self._idle_clock = idle_clock
         self.current: dict[str, Subchannel] = {}
         self.others: OrderedSet[Subchannel] = OrderedSet()
-        """The candidates, and the subchannels that close after their last call or stream."""
+        """The spare, and the subchannels that close after their last call or stream."""
         self.resolver = Resolver(dispatcher, lambda: self.current, self.redial, resolves_names)
 
     # Replacing. The caller holds the lock, and runs the deferred work afterward.
@@ -141,16 +143,18 @@ class Pool:
         self.redial(subchannel)
         return False
 
-    def promote(self, candidate: Subchannel, identity: api.Identity) -> None:
-        """Make a candidate its endpoint's subchannel."""
-        url, record = candidate.url, candidate.record
-        self.replace(self.current[url], candidate, State.ABANDONED)
-        if candidate.is_connected:
+    def promote(self, spare: Subchannel) -> None:
+        """Make the spare its endpoint's subchannel."""
+        url, record, identity = spare.url, spare.record, spare.info.identity
+        assert identity is not None
+        self.replace(self.current[url], spare, State.ABANDONED)
+        if spare.is_connected:
             self._dispatcher.log(events.connection_replaced, url, identity.member_id)
             self._listener.report(api.Disconnected(url, "another connection reaches a quorum"))
         record.connectivity = ConnectivityState.CONNECTING
         record.set_health(None)
-        self._identified(candidate, identity)
+        self._identified(spare, identity)
+        self._dispatcher.defer(self._dispatcher.announce)
 
     def set_endpoints(self, endpoints: Sequence[Endpoint], *, is_deliberate: bool) -> None:
         """Give each member of these endpoints a subchannel, and abandon the others."""
@@ -285,7 +289,7 @@ class Pool:
             if subchannel.handle is not None or subchannel.state in (State.FAILED, State.CLOSED):
                 return
             subchannel.handshake_seconds = self._handshake_seconds
-            subchannel.may_reconnect = self._may_reconnect
+            subchannel.is_patient = self._is_patient
             problem = ""
             if name := self.resolver.names.get(subchannel.endpoint.url):
                 subchannel.addresses = name.dial(subchannel)
@@ -310,7 +314,7 @@ class Pool:
     def close_if_idle(self, subchannel: Subchannel, *, abort: bool = False) -> None:
         """Close a subchannel that is no longer current, unless it is in use."""
         with self._dispatcher.lock:
-            is_in_use = subchannel.is_busy or subchannel.state is State.CANDIDATE
+            is_in_use = subchannel.is_busy or subchannel.state is State.SPARE
             if subchannel not in self.others or self._dispatcher.closed:
                 return
             if is_in_use and not abort:
@@ -349,7 +353,8 @@ class Pool:
             is_too_late = subchannel.state in (State.ABANDONED, State.CLOSED)
         if is_too_late and on_drain:
             on_drain()
-        self._count_streams(registration)
+        if can_move:  # its connection may need routine checks now
+            self._dispatcher.run()
         return registration
 
     def _unregister(self, registration: StreamRegistration) -> None:
@@ -357,16 +362,6 @@ class Pool:
             registration.subchannel.registrations.discard(registration)
             registration.subchannel.touch(self._idle_clock())
         self.close_if_idle(registration.subchannel)
-        self._count_streams(registration)
-
-    def _count_streams(self, changed: StreamRegistration) -> None:
-        if changed.can_move:
-            with self._dispatcher.lock:
-                url = changed.subchannel.url
-                count = sum(r.can_move for each in self.all_of(url) for r in each.registrations)
-                self._listener.report(api.StreamsChanged(url, count))
-            self._dispatcher.logs.tell()
-            self._dispatcher.run()
 
     def drain(self, *subchannels: Subchannel) -> None:
         """Make the streams on these subchannels move."""
@@ -400,7 +395,7 @@ class Pool:
                 self._review_streams(subchannel, subchannel.predecessor, is_up=is_up)
             is_new = is_up and subchannel.state in (State.DIALING, State.FAILED)
             must_identify = is_new and self.checks_identity
-            if subchannel.state is State.CANDIDATE and not is_up:
+            if subchannel.state is State.SPARE and not is_up:
                 self.retire(subchannel, State.DRAINING)
             elif (
                 self.current.get(subchannel.url) is not subchannel or subchannel.state is State.IDLE
@@ -415,7 +410,6 @@ class Pool:
                 record.backoff.handshake_completed()
                 if record.connectivity is ConnectivityState.CONNECTING:
                     record.reason = CHECKING
-                self._listener.report(api.HandshakeCompleted(subchannel.url))
             elif is_new:
                 self._enter(subchannel, State.READY, state, "")
                 self._admit()
@@ -529,6 +523,7 @@ class Pool:
         if state is State.READY:
             record.backoff.succeed(now)
             subchannel.touch(self._idle_clock())
+            self._listener.report_ready(subchannel)
         elif record.backoff.due is None:
             record.backoff.fail(now)
         self._show(subchannel, connectivity, reason)

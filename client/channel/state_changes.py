@@ -12,7 +12,6 @@ from ...balancers.api import (
     Failure,
     Health,
     Probed,
-    QuorumChecked,
     RequestAwareEvent,
     TimerFired,
 )
@@ -20,6 +19,7 @@ from ..process.clock import monotonic
 from ..process.log_queue import Report, Reports
 from ..runtime import events
 from ..runtime.events import Changes
+from .subchannel import Subchannel
 
 
 class StateChanges:
@@ -46,6 +46,12 @@ class StateChanges:
         """Collect the differences from the previous statuses, attributing them to ``cause``."""
         self._reports.add(differences(self._seen, statuses, cause, self.changes))
         self._seen = statuses
+
+    def record_health(self, subchannel: Subchannel, health: Health) -> None:
+        """Keep the result of a probe or check, and log it if it differs from the last one."""
+        if has_changed(subchannel.record.health, health):
+            self._reports.add([partial(self.changes.health, subchannel.url, health)])
+        subchannel.record.set_health(health)
 
 
 def differences(
@@ -89,8 +95,6 @@ def cause_of(event: RequestAwareEvent) -> str:
             return f"a call on {endpoint} failed: {describe_outcome(failure)}"
         case Probed(endpoint, health):
             return f"{endpoint} was probed" + (f": {health.reason}" if health.reason else "")
-        case QuorumChecked(endpoint):
-            return f"{endpoint} was checked for a quorum"
         case TimerFired():
             return "a timer fired"
         case _:

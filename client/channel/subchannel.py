@@ -6,13 +6,15 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from itertools import count
 from math import inf
-from typing import Any, Final, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
 from ...balancers.api import Health, Identity
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
+from ..liveness.connection import Liveness
+from ..liveness.limits import CHECK_SECONDS
 from ..runtime.addresses import Address
 from ..runtime.dispatcher import Background
 from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
@@ -35,8 +37,8 @@ class State(Enum):
     READY = auto()
     FAILED = auto()
     """The attempt has failed or the connection is lost. A successor follows after the backoff."""
-    CANDIDATE = auto()
-    """It is being checked as a replacement of the current subchannel."""
+    SPARE = auto()
+    """It can replace the current subchannel (spare.py)."""
     DRAINING = auto()
     """The balancer cannot pick it, and it closes after its last call or stream."""
     ABANDONED = auto()
@@ -52,11 +54,18 @@ TRANSITIONS: Final = {
     State.EXCLUDED: (State.READY, State.FAILED, *_RETIRED),
     State.READY: (State.IDENTIFYING, State.EXCLUDED, State.FAILED, *_RETIRED),
     State.FAILED: (State.IDENTIFYING, State.READY, *_RETIRED),  # grpcio may reconnect by itself
-    State.CANDIDATE: (State.EXCLUDED, State.CLOSED, *_RETIRED),
+    State.SPARE: (State.EXCLUDED, State.CLOSED, *_RETIRED),
     State.DRAINING: (State.ABANDONED, State.CLOSED),
     State.ABANDONED: (State.CLOSED,),
     State.CLOSED: (),
 }
+
+
+class Ejection(NamedTuple):
+    """Why and since when the monitor avoids an endpoint."""
+
+    reason: str
+    at: float
 
 
 @dataclass(slots=True)
@@ -76,6 +85,8 @@ class EndpointRecord:
     failures: int = 0
     health: Health | None = None
     """The result of the last probe."""
+    ejection: Ejection | None = None
+    ejections: int = 0
     has_proxy: bool = False
     """Whether one connection has reached several members, so a proxy balances each request."""
 
@@ -111,8 +122,8 @@ class Subchannel:
         """The time limit of the attempt once the server has accepted it, if that is longer."""
         self.is_accepted = False
         """Whether the transport has seen the server accept the connection."""
-        self.may_reconnect: Callable[[float], bool] | None = None
-        """The budget's part in :meth:`may_close`."""
+        self.is_patient = False
+        self.liveness = Liveness()
         self.handle: Any = None
         """The transport's :class:`.Connection`, or None if there is none."""
         self.callables = Callables(self)
@@ -165,9 +176,9 @@ class Subchannel:
         self.is_accepted = True
 
     def may_close(self, waited_seconds: float) -> bool:
-        """Decide whether an overdue ping ends the connection. Only a current one is replaced."""
-        is_replaced = self.state in (State.IDENTIFYING, State.READY)
-        return not (is_replaced and self.may_reconnect) or self.may_reconnect(waited_seconds)
+        """Decide whether an overdue ping ends the connection. A stall must not end them all."""
+        is_kept = self.state in (State.IDENTIFYING, State.READY) and not self.liveness.is_ejected
+        return not is_kept or waited_seconds >= CHECK_SECONDS
 
     def attach(self, connection: Any) -> None:
         """Take the transport's connection."""

@@ -11,10 +11,9 @@ from ..balancing import policy_of
 from ..channel.channel import Channel
 from ..channel.dns_name import has_dns_name
 from ..channel.endpoint_set import EndpointSet
-from ..channel.patience import Patience
 from ..channel.reconnect_backoff import REPORT_SECONDS, ReconnectBackoff
 from ..channel.subchannel import Runtime
-from ..config import Config, is_omitted, parse_cluster_id
+from ..config import Config, parse_cluster_id
 from ..error_handler.backoff import Backoff
 from ..error_handler.retry_limiter import RetryLimiter
 from ..interceptors.caller import Caller
@@ -70,7 +69,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         credentials=_credentials(config),
         metadata=options.metadata,
         has_certificate=config.cert is not None,
-        patience=_patience(config),
+        has_pings=config.keepalive_time is not None,
     )
     runtime.channel = channel
     backoff = Backoff(
@@ -107,14 +106,6 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         metrics.follow(channel)
     runtime.discovery = Discovery(config, runtime.endpoint_set, caller, environment.new_random())
     return caller
-
-
-def _patience(config: Config) -> Patience:
-    return Patience(
-        for_handshakes=is_omitted(config, "connect_timeout"),
-        for_pings=is_omitted(config, "keepalive_time") and is_omitted(config, "keepalive_timeout"),
-        for_logins=config.keepalive_time is not None,
-    )
 
 
 def _resolves_names(config: Config, balancer: Balancer) -> bool:

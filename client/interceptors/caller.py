@@ -17,7 +17,6 @@ from ..channel.channel import Channel
 from ..channel.plaintext import PlaintextGuard
 from ..channel.subchannel import Subchannel
 from ..endpoints import Endpoint, configured_url
-from ..error_handler.attempt_timeouts import AttemptTimeouts
 from ..error_handler.classification import TOKEN_REJECTIONS, AttemptError, classify
 from ..error_handler.decision import ErrorTable, Idempotency, RetryDecision
 from ..error_handler.request_kinds import STREAM
@@ -104,9 +103,8 @@ class Caller:
         limiter = retry_limiter or RetryLimiter(MAX_CONCURRENT_RETRIES, Random(0))
         retry = RetryInterceptor(self._tracker, as_wait_strategy(retry_rule), limiter)
         self._retry: Interceptor = retry
-        if first_attempt_share < 1.0 or channel.hedges.ratio:
-            timeouts = AttemptTimeouts(first_attempt_share, channel.budget)
-            self._retry = RacingInterceptor(self._tracker, retry, timeouts)
+        if first_attempt_share < 1.0 or channel.safeguards.hedge_ratio:
+            self._retry = RacingInterceptor(self._tracker, retry, first_attempt_share)
         self._auth: AuthInterceptor | None = None
         self._token_check: Interceptor | None = None
         if channel.login and channel.checks.tokens:

@@ -10,14 +10,13 @@ from dataclasses import replace
 from typing import Any, Final
 
 from ...balancers.api import Consistency, PickInfo, RequestKind
-from ...balancers.timing import overdue_after
 from ...protos.errors import FUTURE_REVISION, Code
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..channel.subchannel import State
-from ..error_handler.attempt_timeouts import EARLY_SECONDS
 from ..error_handler.request_kinds import STREAM, consistency_of, is_unsafe_to_cancel, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import NotSent, StaleRead
+from ..liveness.limits import OVERDUE_SECONDS
 from ..metadata import override
 from ..runtime import events
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow
@@ -95,7 +94,7 @@ class NewerData:
         self._proceed = proceed
         self._request = request
         took = call.clock() - (call.sent_at or call.started)
-        self._attempt_seconds = overdue_after(took, EARLY_SECONDS)
+        self._attempt_seconds = max(4 * took, OVERDUE_SECONDS)
 
     def instead_of(self, stale: Any) -> Flow[Any]:
         """Return a current response, or else the newest one. Raises StaleRead in strict mode."""

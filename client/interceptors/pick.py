@@ -3,7 +3,7 @@
 import math
 from typing import Any, Final
 
-from ...balancers.api import DoneInfo, Failure, PickInfo, ProposalDropped, RequestKind
+from ...balancers.api import DoneInfo, Failure, PickInfo, RequestKind
 from ...protos.errors import PROPOSAL_DROPPED, Code
 from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE, KV_PUT, KV_RANGE, KV_TXN
 from ..channel.targets import reach
@@ -103,7 +103,7 @@ class PickInterceptor(Interceptor):
             channel.done(subchannel, DoneInfo(request, Failure.CANCELLED, 0.0), ended)
             return response
         try:
-            channel.succeeded(subchannel, request, header, sent_at, ended)
+            channel.done(subchannel, DoneInfo(request, None, ended - sent_at, header), ended)
         except Exception as error:  # from a custom balancer
             if kind is _WRITE:
                 raise_for_write(error, call)
@@ -114,6 +114,11 @@ class PickInterceptor(Interceptor):
         now, failure, lost_to_hedge = call.clock(), Failure.CANCELLED, False
         if isinstance(error, AttemptFailed):
             failure = self._tracker.record(call, error, now).failure
+            if self._requires_leader and error.text == PROPOSAL_DROPPED.text:
+                # A leader that is handing over rejects writes safely, whereas it would silently
+                # drop those that a follower forwards. So it stays in use, even for the retry.
+                failure = Failure.REFUSED
+                self._tracker.state_of(call).tried.pop()
         elif isinstance(error, AttemptCancelled):
             if error.code is Code.DEADLINE_EXCEEDED:
                 failure = Failure.TIMED_OUT
@@ -122,8 +127,6 @@ class PickInterceptor(Interceptor):
         seconds = 0.0 if call.sent_at is None else now - call.sent_at
         outcome = DoneInfo(request, failure, seconds, lost_to_hedge=lost_to_hedge)
         self._channel.done(call.subchannel, outcome, now)
-        if isinstance(error, AttemptFailed) and error.text == PROPOSAL_DROPPED.text:
-            self._channel.handle(ProposalDropped(call.subchannel.url))
 
 
 def _send_to_target(

@@ -5,31 +5,36 @@ attempt that has failed or is overdue, as the error handler and the retry policy
 
 Rule 1: no attempt is abandoned before the call has its result. The first response is that result.
 Rule 2: a write that loses may still be applied, so it counts as an attempt with an unknown outcome.
+Rule 3: a retry joins at once if the channel has left the connections of the running attempts.
+Rule 4: otherwise they must be overdue, and the retry must be able to end differently. That needs an
+unused connection, a proxy that may choose another member, or a proposal that may have been dropped.
+Rule 5: retries prolong an overload. So a later request must have got a prompt response, or else the
+budget has to pay. It pays for no login, whose password etcd hashes even after a cancellation.
 """
 
 from contextvars import copy_context
 from copy import copy
 from dataclasses import replace
 from math import inf
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 from google.protobuf.message import Message
 
-from ...balancers.api import PickInfo, RequestKind
-from ...balancers.budget import Work
+from ...balancers.api import PickInfo
 from ...protos.errors import Code
 from ...protos.etcdserverpb import LeaseGrantResponse, LeaseRevokeRequest
 from ...protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_GRANT, LEASE_LEASE_REVOKE
 from ..channel.subchannel import State, Subchannel
-from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts, RaceInfo
 from ..error_handler.classification import Cause
 from ..error_handler.request_kinds import BULKY_BYTES, is_unsafe_to_cancel, is_write
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import CallError
-from ..metadata import Metadata, override
+from ..liveness import retries
+from ..liveness.limits import OVERDUE_SECONDS, PROMPT_SECONDS, STALL_SECONDS
+from ..metadata import Metadata
 from ..runtime import events
 from ..runtime.contexts import with_variables
-from ..runtime.flow import REQUIRE_LEADER, AttemptCancelled, AttemptFailed, AwaitChange, Flow, Sleep
+from ..runtime.flow import AttemptCancelled, AttemptFailed, AwaitChange, Flow, Sleep
 from ..runtime.in_flight import InFlight
 from .api import Proceed
 from .call import Call
@@ -38,22 +43,14 @@ from .racer import Racer
 from .retry import RetryInterceptor
 from .tracker import AttemptTracker, raise_for_write
 
-RECHECK_SECONDS: Final = 0.25
-"""The interval at which a postponed retry is reconsidered."""
-
 
 class RaceParts(NamedTuple):
     """The parts that all races of a client share."""
 
     tracker: AttemptTracker
     retry: RetryInterceptor
-    timeouts: AttemptTimeouts
-
-    def require_leader(self, attempt: Call) -> None:
-        """Keep a read from waiting at a member without a leader, while no retry may race it."""
-        is_read = attempt.pick_info and attempt.pick_info.kind is RequestKind.LINEARIZABLE_READ
-        if is_read and self.tracker.table.requires_leader:
-            attempt.headers = override(REQUIRE_LEADER, attempt.headers)
+    share: float
+    """The largest part of a timeout before an attempt is overdue. 1 means never."""
 
 
 class Race:
@@ -63,22 +60,26 @@ class Race:
         self, parts: RaceParts, first: Racer, proceed: Proceed, headers: Metadata, request: PickInfo
     ) -> None:
         """``headers`` and ``request`` are the call's, before the later links changed them."""
-        self._tracker, self._retry, self._timeouts = self._parts = parts
+        self._tracker, self._retry, share = parts
         self._channel = self._tracker.channel
-        self._hedges = self._channel.hedges
         self._proceed = proceed
         self._call = call = first.call
         self._state = self._tracker.state_of(call)
         self._template = copy(call)
         self._template.headers, self._template.pick_info = headers, request
         timeout = call.deadline - call.started
-        self._logins = None
-        """The checks that must precede a retry, if the call is a login."""
         if call.rpc is AUTH_AUTHENTICATE:  # it outlasts the call that waits for it
-            timeout, self._logins = min(timeout, call.options.timeout), self._channel.checks.logins
-        self._info = RaceInfo.of(call.rpc, call.request, timeout, is_bulky=request.is_bulky)
-        if call.is_batch:
-            self._info = self._info._replace(is_expensive=False)
+            timeout = min(timeout, call.options.timeout)
+        self._is_proposal = is_write(call.rpc, call.request) or call.rpc is AUTH_AUTHENTICATE
+        self._is_bulky = request.is_bulky
+        self._is_expensive = not call.is_batch and retries.is_expensive(call.rpc, call.request)
+        self._delay = inf
+        """The seconds without progress after which an attempt is overdue."""
+        if share < 1.0:
+            self._delay = retries.overdue_after(
+                call.rpc, timeout, share, is_expensive=self._is_expensive
+            )
+        self._doubted: Racer | None = None
         self._retry_state = self._retry.new_state(call)
         self._racers = [first]
         """The attempts that have not ended, oldest first."""
@@ -90,8 +91,6 @@ class Race:
         self._is_approved = False
         """Whether the retry policy has agreed to the next attempt."""
         self._give_up_at = inf
-        self._raced_at = inf
-        """When a retry first joined another attempt."""
         self._has_permit = False
 
     def run(self) -> Flow[Any]:
@@ -139,12 +138,8 @@ class Race:
     def _advance(self, racer: Racer) -> Flow[None]:
         was_unsent = racer.sent_at == inf
         yield from racer.advance(is_alone=len(self._racers) == 1)
-        if not was_unsent or racer.sent_at == inf or racer is self._racers[0]:
-            return
-        if racer.is_hedge:
+        if racer.is_hedge and was_unsent and racer.sent_at < inf and racer is not self._racers[0]:
             self._tracker.observer.hedged(self._racers[0].call.subchannel.url)
-        else:
-            self._raced_at = min(self._raced_at, racer.sent_at)
 
     def _adopt(self, attempt: Call) -> None:
         """Carry over to later attempts what the rest of the chain has found out."""
@@ -159,8 +154,6 @@ class Race:
     def _on_error(self, racer: Racer, error: Exception) -> None:
         now, was_sent = self._call.clock(), racer.sent_at < inf
         if racer.is_hedge:
-            if not was_sent:
-                self._hedges.refund()
             if not isinstance(error, AttemptFailed | NoOtherEndpoint):
                 events.unexpected_error(error)
         elif isinstance(error, AttemptFailed):
@@ -169,7 +162,7 @@ class Race:
             isinstance(error, CallError) and not was_sent and racer.has_joined
         ):
             # The retry got no endpoint or token, which must not end the attempts that it joined
-            self._not_before = max(self._not_before, now + RECHECK_SECONDS)
+            self._not_before = max(self._not_before, now + PROMPT_SECONDS)
             self._is_approved = True
         else:
             raise error
@@ -184,9 +177,7 @@ class Race:
         if last.cause is Cause.REFUSED:
             # A write may be rejected because its duplicate was applied and is about to respond
             is_open = is_write(attempt.rpc, attempt.request) and not attempt.is_guarded
-            self._give_up_at = min(
-                self._give_up_at, now + is_open * self._timeouts.delay(self._info, now)
-            )
+            self._give_up_at = min(self._give_up_at, now + self._delay if is_open else now)
 
     def _ask_policy(self, now: float) -> None:
         if self._not_before < inf:
@@ -215,95 +206,90 @@ class Race:
             return inf
         advanced_at = max(each.advanced_at(call.deadline) for each in requests)
         used = [each.call.subchannel for each in racers]
-        stall_seconds = self._channel.budget.cluster.suspect_after(STALL_SECONDS, now)
-        stalls_at = max(advanced_at, racers[-1].sent_at) + stall_seconds
-        if now + MIN_ATTEMPT_SECONDS >= stalls_at:
-            self._channel.call_overdue(used[-1], is_bulky=self._info.is_bulky)
-            stalls_at = inf
-        if self._not_before == inf:
-            return inf
-        if advanced_at == -inf and self._start_hedge(used, now):
+        if advanced_at == -inf and self._not_before < inf and self._start_hedge(used):
             return now
-        due_at = self._retry_at(used, advanced_at, now)
-        check_at = self._check_login(due_at, now)
-        if now >= due_at and not self._is_approved:
-            if call.deadline - now < MIN_ATTEMPT_SECONDS or not self._may_race(used, now):
-                return min(stalls_at, now + RECHECK_SECONDS)
+        silent_since = max(advanced_at, racers[-1].sent_at)
+        recheck_at = min(self._report_stall(silent_since, now), now + PROMPT_SECONDS)
+        if self._not_before == inf or self._delay == inf:
+            return recheck_at
+        if call.deadline - now < MIN_ATTEMPT_SECONDS:
+            return inf
+        if not self._is_approved:
+            if now < (due_at := self._retry_at(advanced_at, now)):
+                return min(due_at, recheck_at)
+            if not self._may_race(used, now):
+                return recheck_at
             self._state.add_overdue(used)
             self._ask_policy(now)
-        due_at = max(due_at, self._not_before)
-        if now < due_at:  # a prompt response to another call can bring it forward
-            return min(due_at, stalls_at, check_at, now + RECHECK_SECONDS)
+        if now < self._not_before:
+            return min(self._not_before, recheck_at)
         self._has_permit = self._has_permit or self._retry.try_permit(call)
-        if not self._has_permit or call.deadline - now < MIN_ATTEMPT_SECONDS:
-            return now + RECHECK_SECONDS
+        if not self._has_permit:
+            return recheck_at
         attempt = copy(call)
-        attempt.excluded = None if self._info.is_proposal or self._is_proxied(used) else used
+        attempt.excluded = None if self._may_reuse(used) else used
         self._start(attempt)
         return now
 
-    def _waiting(self) -> list[Racer]:
-        """Return the attempts on connections that the channel has not left."""
-        return [each for each in self._racers if each.call.subchannel.state is not State.ABANDONED]
-
-    def _check_login(self, due_at: float, now: float) -> float:
-        """Start a login's checks halfway to its retry, which then need not wait for the result.
-
-        Return that time if it is still ahead, or else ``math.inf``.
-        """
-        if self._logins and not self._is_approved and (waiting := self._waiting()):
-            last = waiting[-1]
-            check_at = last.sent_at + max((due_at - last.sent_at) / 2, STALL_SECONDS)
-            if now + MIN_ATTEMPT_SECONDS < check_at:
-                return check_at
-            self._logins.examine(last.call.subchannel, last.sent_at)
+    def _report_stall(self, silent_since: float, now: float) -> float:
+        """Tell the channel once about each attempt that makes no progress. Return when to."""
+        last = self._racers[-1]
+        if last is self._doubted:
+            return inf
+        stalls_at = silent_since + self._channel.signal.limit(min(STALL_SECONDS, self._delay))
+        if now + MIN_ATTEMPT_SECONDS < stalls_at:
+            return stalls_at
+        self._doubted = last
+        self._channel.doubt(last.call.subchannel)
         return inf
 
-    def _may_race(self, used: list[Subchannel], now: float) -> bool:
-        """Return whether the budget allows a retry of the overdue attempts, and pay for it."""
-        channel, waiting = self._channel, self._waiting()
-        if not waiting:
-            return True
-        if self._logins:
-            return self._logins.is_stuck(waiting[-1].call.subchannel, waiting[-1].sent_at)
-        if self._info.is_proposal and len(used) == 1:
-            return True  # without a retry, a dropped proposal fails even on a healthy cluster
-        is_draw = self._is_proxied(used)
-        return channel.budget.allows(Work.RETRY, waiting[-1].sent_at, now, is_draw=is_draw)
+    def _waiting(self) -> list[Racer]:
+        """Return the attempts on connections that the channel has not left since they began."""
+        return [
+            each
+            for each in self._racers
+            if each.call.subchannel.state is not State.ABANDONED
+            and not each.sent_at < each.call.subchannel.liveness.ejected_at < inf
+        ]
 
-    def _retry_at(self, used: list[Subchannel], advanced_at: float, now: float) -> float:
+    def _retry_at(self, advanced_at: float, now: float) -> float:
         """Return when the running attempts are overdue, given when bytes last arrived."""
-        channel, info = self._channel, self._info
-        if info.is_expensive and channel.has_ejected(used):  # it is the member that is slow
-            info = info._replace(is_expensive=False)
-        elif self._logins and not channel.count_ready(besides=used):
-            info = info._replace(is_expensive=False)  # a proxy may choose the same member again
-        if (delay := self._timeouts.delay(info, now)) == inf:
+        if not (waiting := self._waiting()):
+            return max(now, advanced_at + self._delay)
+        if self._is_bulky and len(self._racers) > 1:  # each copy delays all later writes
             return inf
-        sent_at = sorted(each.sent_at for each in self._waiting())
-        due_at = now  # the channel has left these members, which is evidence enough
-        if sent_at:
-            unused, left = channel.count_ready(besides=used), len(used) - len(sent_at)
-            info = info._replace(is_proxied=self._is_proxied(used))
-            due_at = self._timeouts.retry_at(info, sent_at, channel.size, unused, now, left)
-        return max(due_at, advanced_at + delay)
+        first, last = waiting[0].sent_at, waiting[-1].sent_at
+        delay = max(self._channel.signal.limit(self._delay), (last - first) / 2)
+        return max(last, advanced_at) + delay
 
-    def _is_proxied(self, used: list[Subchannel]) -> bool:
-        """Return whether a connection that has an attempt may take a retry to another member.
+    def _may_reuse(self, used: list[Subchannel]) -> bool:
+        """Return whether a retry may end differently on a connection that has an attempt.
 
         Until a proxy is known, the sign is a small read that a much later request has overtaken.
         """
-        channel, info = self._channel, self._info
-        if any(each.has_proxy for each in used):
+        channel = self._channel
+        if self._is_proposal or any(each.has_proxy for each in used):
             return True
-        if info.is_proposal or info.is_expensive or channel.count_ready(besides=used):
+        if self._is_expensive or channel.count_ready(besides=used):
             return False
-        return channel.budget.cluster.was_prompt_since(self._racers[0].sent_at + STALL_SECONDS)
+        return channel.signal.was_prompt_since(self._racers[0].sent_at + PROMPT_SECONDS)
 
-    def _start_hedge(self, used: list[Subchannel], now: float) -> bool:
+    def _may_race(self, used: list[Subchannel], now: float) -> bool:
+        """Apply rules 3 to 5 to attempts that are overdue, and pay for the retry."""
+        channel, waiting = self._channel, self._waiting()
+        if not (channel.count_ready(besides=used) or self._may_reuse(used)):
+            return False
+        if not waiting or channel.signal.was_prompt_since(waiting[-1].sent_at):
+            return True
+        if self._call.rpc is AUTH_AUTHENTICATE:
+            return False
+        # Without a retry, a dropped proposal fails even on a healthy cluster
+        return (self._is_proposal and len(used) == 1) or channel.budget.allows(now)
+
+    def _start_hedge(self, used: list[Subchannel]) -> bool:
         """Start the call's only hedge if the budget allows it, and return whether it did."""
         hedge, self._hedge = self._hedge, None
-        if hedge is None or self._channel.size < 2 or not self._hedges.spend(hedge.kind, now):
+        if hedge is None or self._channel.size < 2 or not self._channel.hedges.spend(hedge.kind):
             return False
         attempt = self._tracker.optional_attempt(self._template, hedge, used)
         self._tracker.state_of(attempt).tried[:0] = self._state.tried
@@ -311,8 +297,6 @@ class Race:
         return True
 
     def _start(self, attempt: Call, *, is_hedge: bool = False) -> None:
-        if self._timeouts.is_throttled(attempt.clock()):
-            self._parts.require_leader(attempt)
         context = copy_context() if self._racers else None
         self._racers.append(Racer(attempt, self._proceed(attempt), context, is_hedge=is_hedge))
         self._is_approved = False
@@ -327,9 +311,9 @@ class Race:
     def _await_duplicates(self, winner: Racer) -> Flow[None]:
         """Let later duplicates of an at-least-once write land before the caller's next write."""
         call = self._call
-        if call.retry == "safe" or call.is_guarded or not self._info.is_proposal:
+        if call.retry == "safe" or call.is_guarded or not self._is_proposal:
             return
-        allowed = call.clock() - winner.sent_at + EARLY_SECONDS
+        allowed = call.clock() - winner.sent_at + OVERDUE_SECONDS
         for racer in self._racers:
             until, request = min(racer.sent_at + allowed, call.deadline), racer.request
             if request is not None and winner.sent_at < racer.sent_at < inf:
@@ -337,16 +321,10 @@ class Race:
 
     def _finish(self, winner: Racer | None, interruption: BaseException | None = None) -> None:
         """Stop the remaining attempts, and record what the race has shown."""
-        call, now = self._call, self._call.clock()
+        call = self._call
         self._release_permit()
         won_from = -inf if winner is None else winner.sent_at
-        has_raced = self._raced_at < inf
-        if self._info.is_bulky and has_raced and -inf < won_from < self._raced_at:
-            self._timeouts.bulky_race_was_futile(now)
-        overtaken = Code.DEADLINE_EXCEEDED
-        if winner is not None and winner.is_hedge:
-            self._hedges.won()
-            overtaken = Code.CANCELLED
+        overtaken = Code.CANCELLED if winner and winner.is_hedge else Code.DEADLINE_EXCEEDED
         was_large = bool(self._racers and winner and _is_large(winner.outcome))
         while self._racers:
             loser = self._racers.pop(0)

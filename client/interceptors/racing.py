@@ -7,8 +7,8 @@ that is safe to duplicate continues in race.py.
 from math import inf
 from typing import Any
 
-from ..error_handler.attempt_timeouts import STALL_SECONDS, AttemptTimeouts
 from ..error_handler.request_kinds import pick_info_of
+from ..liveness.limits import STALL_SECONDS
 from ..runtime.flow import Flow
 from ..runtime.in_flight import InFlight
 from .api import Interceptor, Proceed
@@ -22,17 +22,15 @@ from .tracker import AttemptTracker
 class RacingInterceptor(Interceptor):
     """Lets the attempts of an idempotent call overlap. Other calls are retried in sequence."""
 
-    def __init__(
-        self, tracker: AttemptTracker, retry: RetryInterceptor, timeouts: AttemptTimeouts
-    ) -> None:
-        self._parts = RaceParts(tracker, retry, timeouts)
+    def __init__(self, tracker: AttemptTracker, retry: RetryInterceptor, share: float) -> None:
+        """``share`` is the part of a timeout after which an attempt is overdue. 1 means never."""
+        self._parts = RaceParts(tracker, retry, share)
         self._tracker = tracker
         self._channel = tracker.channel
         self._idempotent_rpcs = tracker.table.repeatable
         self._in_sequence = retry.intercept
         self._hedge_delays = tracker.channel.hedges.delays
-        self._is_throttled = timeouts.is_throttled
-        self._share = timeouts.first_share
+        self._share = share
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         if call.idempotency is None and call.retry == "safe" and call.target is None:
@@ -52,15 +50,10 @@ class RacingInterceptor(Interceptor):
             if call.is_batch and call.pick_info
             else pick_info_of(rpc, call.request, call.consistency)
         )
-        if self._is_throttled(call.started):
-            self._parts.require_leader(call)
         # The earliest time at which anything may be due. The race computes the exact one.
-        overdue = inf if share == 1.0 else share * (call.deadline - call.started)
-        seconds = overdue if overdue < STALL_SECONDS else STALL_SECONDS
-        if request.is_small:
-            delay = self._hedge_delays[request.kind]
-            if 0.0 < delay < seconds and len(self._channel.pool.current) > 1:
-                seconds = delay
+        seconds = min(share * (call.deadline - call.started), STALL_SECONDS)
+        if request.is_small and len(self._channel.pool.current) > 1:
+            seconds = min(seconds, self._hedge_delays[request.kind])
         call.overdue_after = seconds
         flow = proceed(call)
         try:

@@ -3,11 +3,10 @@
 A call that took ``slow_call_threshold`` logs ``slow_call``, which splits its time by these causes:
 
 ``held``
-    The balancer holds the write back, although there is a connection. ``health_aware`` does so
-    while the leader is in doubt: a member that may lead has failed, or a request that needs a
-    quorum is overdue. A follower could forward the write to a dead leader, leaving its outcome
-    unknown. The hold ends when any request or check reaches a quorum, or when the overdue one is
-    rejected. ``endpoint_timeout`` does not apply, and ``Client.held_writes`` counts it.
+    The write is held back, although there is a connection. ``health_aware`` does so while the
+    leader is in doubt and a check is in flight (liveness/monitor.py). A follower could forward the
+    write to a dead leader, leaving its outcome unknown. ``endpoint_timeout`` does not apply, and
+    ``Client.held_writes`` counts it.
 ``connect``
     The balancer has no endpoint, because each connection is down, is being replaced, or has not
     passed the cluster ID check. ``Client.endpoints`` has the reasons.

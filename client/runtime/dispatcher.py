@@ -101,6 +101,11 @@ class Dispatcher:
         """Queue a log event for :meth:`announce`."""
         self.logs.add([partial(event, *args)])
 
+    @property
+    def has_work(self) -> bool:
+        """Whether any work is deferred."""
+        return bool(self._queue)
+
     def publish(self) -> None:
         """Wake the waiting flows, log the changes and run the deferred work."""
         try:

@@ -62,8 +62,10 @@ class StreamAttempt:
     def view(self) -> StreamView:
         """Describe the stream's surroundings."""
         channel, subchannel = self._caller.channel, self._subchannel
-        throttle = Throttle(channel.budget, channel.dispatcher.clock)
-        view = StreamView(channel.stream_check_seconds, channel.history.revision, throttle=throttle)
+        throttle = Throttle(channel)
+        view = StreamView(
+            channel.safeguards.stream_check_interval, channel.history.revision, throttle=throttle
+        )
         if subchannel is None or self.stream is None:
             return view
         return view._replace(
@@ -92,7 +94,7 @@ class StreamAttempt:
     def report_overdue(self) -> None:
         """Tell the balancer that the stream owes a response."""
         if self._subchannel is not None:
-            self._caller.channel.call_overdue(self._subchannel, is_bulky=False)
+            self._caller.channel.doubt(self._subchannel)
 
     def cancel(self) -> None:
         """Cancel the stream, if there is one yet."""

@@ -1,15 +1,15 @@
 """The client's own requests, which bypass the balancer and the interceptors."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
-from ....balancers.budget import Budget, Work
-from ....balancers.timing import overdue_after
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ....protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
 from ...error_handler.classification import has_lost_route, is_unanswered
+from ...liveness.budget import Budget
+from ...liveness.signal import Signal
 from ...runtime import events
 from ...runtime.dispatcher import Dispatcher
 from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Step, with_metadata, wrap_steps
@@ -17,11 +17,9 @@ from ...server_profile import Profile
 from ..failure_reason import cause
 from ..history import History
 from ..subchannel import Subchannel
-from .health import check_quorum
 from .requests import Requests
-lazy from ...auth import login_check, readable_key, token_check
+lazy from ...auth import readable_key, token_check
 lazy from ...auth.login import Login
-lazy from ...auth.login_check import LoginChecks
 lazy from ...auth.readable_key import ReadableKey
 lazy from ...auth.token import Token
 lazy from ...auth.token_check import TokenChecks
@@ -33,7 +31,6 @@ QUICK_TRIES: Final = 4
 """The tries with a short timeout that precede a check's request behind a proxy. Otherwise, one hung
 member would make the whole connection look dead."""
 QUICK_SECONDS: Final = 0.1
-MAX_QUICK_SECONDS: Final = 1.0
 
 _PROXY_LIMITATIONS: Final = {
     LEASE_LEASE_KEEP_ALIVE.path: "renews leases without the user's token (etcd requires it "
@@ -52,27 +49,23 @@ class Checks:
         dispatcher: Dispatcher,
         history: History,
         budget: Budget,
-        ready: Callable[[], Sequence[Subchannel]],
+        signal: Signal,
         metadata: Metadata,
         has_certificate: bool,
     ) -> None:
         self._dispatcher = dispatcher
-        self._budget = budget
+        self._signal = signal
         self.metadata = metadata
         """The client's ``metadata`` setting, which every check carries."""
         self.tokens: TokenChecks | None = None
-        self.logins: LoginChecks | None = None
         readable: ReadableKey | None = None
         if login:
             self.tokens = token_check.TokenChecks(
-                login, dispatcher, budget, metadata, history.suspect
+                login, dispatcher, budget, signal, metadata, history.suspect
             )
-            self.logins = login_check.LoginChecks(dispatcher, budget, ready, self._check_quorum)
-            login.is_stuck = self.logins.is_stuck
             readable = readable_key.ReadableKey(login, dispatcher)
         self._has_certificate = has_certificate
         self._shared = login, readable
-        self._last_seconds = 0.0
         self._asked_if_proxy: set[str] = set()
 
     def has_certificate(self, subchannel: Subchannel) -> bool:
@@ -89,34 +82,23 @@ class Checks:
         then: Callable[[T], None],
         failed: Callable[[str], T],
         seconds: float = CHECK_TIMEOUT_SECONDS,
-        quick_tries: int = QUICK_TRIES,
     ) -> None:
         """Run a check, and pass its result to ``then``. ``failed`` builds it if it cannot start."""
         has_certificate = self.has_certificate(subchannel)
         requests = Requests(subchannel, seconds, self._dispatcher, has_certificate, *self._shared)
         flow = check(requests)
-        flow = wrap_steps(flow, partial(self._execute, subchannel, quick_tries))
+        flow = wrap_steps(flow, partial(self._execute, subchannel))
         if self.tokens:
             flow = self.tokens.guard(flow)
         self._dispatcher.spawn(with_metadata(flow, self.metadata), then, lambda e: failed(cause(e)))
 
-    def _check_quorum(
-        self, subchannel: Subchannel, seconds: float, then: Callable[[bool], None]
-    ) -> None:
-        def check(requests: Requests) -> Flow[bool]:
-            health = yield from check_quorum(requests, require_leader=False)
-            return health.answered and health.has_leader
-
-        self.start(check, subchannel, then, lambda _: False, seconds, quick_tries=0)
-
-    def _execute(self, subchannel: Subchannel, quick_tries: int, step: Step) -> Flow[Any]:
+    def _execute(self, subchannel: Subchannel, step: Step) -> Flow[Any]:
         """Send a check's request, and note which member has responded."""
         if type(step) is not Send or step.rpc is AUTH_AUTHENTICATE or step.overdue_after:
             return (yield step)
-        seconds = min(overdue_after(self._last_seconds, QUICK_SECONDS), MAX_QUICK_SECONDS)
-        tries = quick_tries if subchannel.has_proxy else 0
+        seconds = self._signal.limit(QUICK_SECONDS)
+        tries = QUICK_TRIES if subchannel.has_proxy and not self._signal.is_slow else 0
         while True:
-            started = self._dispatcher.clock()
             try:
                 response = yield step._replace(timeout_seconds=seconds) if tries else step
                 break
@@ -127,13 +109,8 @@ class Checks:
                     raise AttemptFailed(Code.UNAVAILABLE, failed.text or failed.code.name) from None
                 if not (tries and is_unanswered(failed)):
                     raise
-                is_silent, now = failed.code is Code.DEADLINE_EXCEEDED, self._dispatcher.clock()
-                if is_silent and not self._budget.allows(Work.CHECK, started, now, is_draw=True):
-                    tries = 1
             step, tries = step._replace(subchannel=subchannel), tries - 1  # not an EarlyCall again
         with self._dispatcher.lock:
-            self._last_seconds = self._dispatcher.clock() - started
-            self._budget.cluster.reached(started)
             if header := getattr(response, "header", None):
                 subchannel.observe_member(header.member_id)
         return response

@@ -7,13 +7,11 @@ from typing import Any, Final, TypeAlias
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 from ....balancers.api import (
-    CheckQuorum,
     FindLeader,
     Health,
     LeaderFound,
     Probe,
     Probed,
-    QuorumChecked,
 )
 from ....protos import errors as table
 from ....protos.etcdserverpb import StatusResponse
@@ -31,27 +29,28 @@ _NOT_SERVING: Final = "reports that it is not serving"
 _CORRUPT_MEMBER: Final = re.compile(r"\bmemberID:(\d+)\s+alarm:CORRUPT\b")
 
 
-Action: TypeAlias = Probe | CheckQuorum | FindLeader
-Result: TypeAlias = Probed | QuorumChecked | LeaderFound
+Action: TypeAlias = Probe | FindLeader
+Result: TypeAlias = Probed | LeaderFound
 
 
 def execute(action: Action, requests: Requests) -> Flow[Result]:
     """Execute a balancer's action, and return the event that reports its result."""
-    match action:
-        case Probe(url, linearizable=linearizable, brief=brief):
-            health = yield from check_health(requests, linearizable=linearizable, brief=brief)
-            return Probed(url, health)
-        case CheckQuorum(url, _, require_leader):
-            return QuorumChecked(url, (yield from check_quorum(requests, require_leader)))
-    return (yield from find_leader(requests))
+    if isinstance(action, FindLeader):
+        return (yield from find_leader(requests))
+    health = yield from check_health(requests, linearizable=action.linearizable, brief=action.brief)
+    return Probed(action.endpoint, health)
 
 
 def failure_of(action: Action, reason: str) -> Result:
     """Return the event for an action that could not start."""
     if isinstance(action, FindLeader):
         return LeaderFound()
-    event = Probed if isinstance(action, Probe) else QuorumChecked
-    return event(action.endpoint, Health(serving=False, reason=reason, answered=False))
+    return Probed(action.endpoint, unanswered(reason))
+
+
+def unanswered(reason: str) -> Health:
+    """Return the result of a check that got no response."""
+    return Health(serving=False, reason=reason, answered=False)
 
 
 def check_health(requests: Requests, *, linearizable: bool, brief: bool) -> Flow[Health]:
@@ -68,7 +67,7 @@ def check_health(requests: Requests, *, linearizable: bool, brief: bool) -> Flow
         serving = is_learner or (yield from _is_serving(requests))
         status = yield from requests.status()
     except AttemptFailed as failed:
-        return Health(serving=False, reason=failed.text, answered=False)
+        return unanswered(failed.text)
     if not serving:
         health = Health(serving=False) if status is None else _health_of(status)
         return replace(health, serving=False, reason=_NOT_SERVING)
@@ -133,15 +132,14 @@ def _probe_with_read(requests: Requests, metadata: Metadata) -> Flow[Health]:
     return Health(serving=True)
 
 
-def check_quorum(requests: Requests, require_leader: bool) -> Flow[Health]:
-    """Send a linearizable read, which outlasts an election unless it requires a leader.
+def check_quorum(requests: Requests) -> Flow[Health]:
+    """Send a linearizable read, which outlasts an election.
 
-    It never waits for a login, because the balancer may be holding that login until this check.
+    It never waits for a login, because the monitor may be holding that login until this check.
     """
-    metadata = REQUIRE_LEADER if require_leader else ()
-    health = yield from _probe_with_read(requests, metadata)
+    health = yield from _probe_with_read(requests, ())
     if health.reason.endswith(table.LEADER_CHANGED.text):  # etcd aborts the reads that waited
-        health = yield from _probe_with_read(requests, metadata)
+        health = yield from _probe_with_read(requests, ())
     return health
 
 

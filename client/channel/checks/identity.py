@@ -114,3 +114,14 @@ def list_members(requests: Requests) -> Flow[MemberList | str]:
     except AttemptFailed as failed:
         return (failed.text or failed.code.name) if is_unanswered(failed) else MemberList()
     return MemberList(urls, is_blank=response.header.revision <= 1)
+
+
+def is_direct(requests: Requests) -> Flow[bool]:
+    """Return whether the member list shows that an endpoint can lead to only one member."""
+    yield from requests.await_token()
+    token, url = requests.token(), requests.subchannel.endpoint.url
+    try:
+        members = (yield from requests.members(token.metadata if token else ())) or ()
+    except AttemptFailed:
+        return False
+    return len(members) == 1 or sum(url in each.clientURLs for each in members) == 1

@@ -6,9 +6,9 @@ from random import Random
 from typing import Any
 
 import pytest
+from etcd_pinwheel.balancers.budget import RESERVE, Budget, Work
 
 from etcd_pinwheel.balancers.api import Consistency, Failure, Health, Probed, TimerFired
-from etcd_pinwheel.balancers.budget import RESERVE, Budget, Work
 from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
 
 FIVE = tuple(f"http://m{number}:2379" for number in range(5))

@@ -1,6 +1,7 @@
 """health_aware: estimates, and the decisions that must not outlive them."""
 
 import pytest
+from etcd_pinwheel.balancers.timing import Estimate
 
 from etcd_pinwheel.balancers import (
     Connected,
@@ -10,7 +11,6 @@ from etcd_pinwheel.balancers import (
     Probed,
     StreamsChanged,
 )
-from etcd_pinwheel.balancers.timing import Estimate
 from tests.support.balancers.routing import READ, WRITE, A, B, C, Routing, spread
 
 

@@ -5,9 +5,9 @@ from contextlib import suppress
 from unittest.mock import Mock
 
 import pytest
+from etcd_pinwheel.balancers.budget import MAX_TRIAL_SECONDS, TRIAL_JITTER
 
 from etcd_pinwheel import CallError, NotSent, TimedOut
-from etcd_pinwheel.balancers.budget import MAX_TRIAL_SECONDS, TRIAL_JITTER
 from etcd_pinwheel.client.channel.checks import health
 from tests.support.faults.kinds import PARTITION, PAUSE
 from tests.support.faults.simulated import (

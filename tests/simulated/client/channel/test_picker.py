@@ -9,11 +9,11 @@ from random import Random
 from unittest import mock
 
 import pytest
+from etcd_pinwheel.balancers.health_aware.policy import Policy
 
 from etcd_pinwheel import CallError, Interceptor
 from etcd_pinwheel.balancers import HealthAware
 from etcd_pinwheel.balancers.adapter import pickers_of
-from etcd_pinwheel.balancers.health_aware.policy import Policy
 from etcd_pinwheel.client.balancing import BUILT_IN
 from tests.support.faults.simulated import followers, now, simulated, view_of, warm
 from tests.support.secured.simulated import ALICE, enable_auth

@@ -4,10 +4,10 @@ from math import inf
 from random import random
 
 import pytest
-
-from etcd_pinwheel import Txn, get, put
 from etcd_pinwheel.balancers.budget import Budget
 from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts, RaceInfo
+
+from etcd_pinwheel import Txn, get, put
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
 

@@ -8,6 +8,7 @@ from random import Random
 from typing import Any
 
 import pytest
+from etcd_pinwheel.client.error_handler.attempt_timeouts import EARLY_SECONDS
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -28,7 +29,6 @@ from etcd_pinwheel import (
     version,
 )
 from etcd_pinwheel.client.config import EXACTLY_ONCE_PREFIX
-from etcd_pinwheel.client.error_handler.attempt_timeouts import EARLY_SECONDS
 from etcd_pinwheel.client.errors import NoSpaceOutcomeUnknown, NoSpaceRefused
 from etcd_pinwheel.client.interceptors.idempotency_keys import IdempotencyKeys
 from etcd_pinwheel.client.operations import kv, txn

@@ -3,11 +3,11 @@
 from random import Random
 
 import pytest
+from etcd_pinwheel.balancers.budget import Budget
+from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
 
 from etcd_pinwheel import Interceptor, NotSent, Txn
 from etcd_pinwheel.balancers import RequestKind
-from etcd_pinwheel.balancers.budget import Budget
-from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
 from etcd_pinwheel.client.operations import kv, lease, txn
 from etcd_pinwheel.client.operations.txn import get as get_op
 from etcd_pinwheel.client.operations.txn import put as put_op

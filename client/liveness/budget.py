@@ -1,0 +1,67 @@
+"""The one budget for the RPCs that a client's application did not ask for.
+
+Silence may mean a faulty member, which more work can get past, or an overload, which more work
+prolongs. Canceling does not take the cost back, because etcd still finishes the work.
+
+Rule 1: savings. Each response earns a tenth of an RPC, and savings fade within seconds. A fleet of
+any size thus adds a fixed fraction to its load. A reserve for each client would not, because it is
+large compared with the traffic of a quiet client, and all clients spend it at the same moment.
+
+Rule 2: trials. Without savings, a client gets single RPCs at growing intervals. They start over
+once the cluster is prompt.
+
+First attempts, due lease renewals and their failover never ask the budget.
+"""
+
+from math import inf
+from typing import Final
+
+from .limits import OVERDUE_SECONDS, TRIAL_SECONDS
+from .signal import Signal
+
+EARNED_PER_RESPONSE: Final = 0.1
+MAX_SAVED: Final = 20.0
+"""In RPCs. It bounds the burst of a busy client."""
+
+
+class Budget:
+    """A client's savings and trials. An update that is lost between threads is harmless."""
+
+    __slots__ = ("_fades_at", "_saved", "_signal", "_trial_at", "_trial_seconds")
+
+    def __init__(self, signal: Signal) -> None:
+        self._signal = signal
+        self._saved = 0.0
+        self._fades_at = -inf
+        self._trial_at = -inf
+        self._trial_seconds = OVERDUE_SECONDS
+
+    def earn(self, now: float) -> None:
+        """Record a response."""
+        if now >= self._fades_at:
+            self._saved = min(self._saved, MAX_SAVED) / 2
+            self._fades_at = now + TRIAL_SECONDS / 2
+        self._saved += EARNED_PER_RESPONSE
+        if self._trial_at > -inf and not self._signal.is_slow:
+            self._trial_at, self._trial_seconds = -inf, OVERDUE_SECONDS
+
+    def has_saved(self, rpcs: float) -> bool:
+        """Return whether the savings cover this many RPCs."""
+        return self._saved >= rpcs
+
+    def spend(self, rpcs: float) -> bool:
+        """Pay from the savings. Return False if they are too small."""
+        if not self.has_saved(rpcs):
+            return False
+        self._saved = min(self._saved, MAX_SAVED) - rpcs
+        return True
+
+    def allows(self, now: float) -> bool:
+        """Decide whether to send one extra RPC, and pay for it if so."""
+        if self.spend(1):
+            return True
+        if now < self._trial_at:
+            return False
+        self._trial_at = now + self._trial_seconds
+        self._trial_seconds = min(2 * self._trial_seconds, TRIAL_SECONDS)
+        return True

@@ -1,0 +1,62 @@
+"""What the monitor knows about one connection. Unset timestamps are infinite.
+
+            late, failed           another connection responds,
+             or doubted             and this one does not
+TRUSTED  ----------------> SUSPECT -----------------------------> EJECTED
+   ^                          |                                      |
+   +------- it responds ------+--------------------------------------+
+"""
+
+from math import inf
+from typing import Protocol
+
+from ...balancers.api import Health
+from .limits import LATE_SECONDS
+from .signal import Peak
+
+
+class Liveness:
+    """The state of one connection. Only monitor.py changes it."""
+
+    def __init__(self) -> None:
+        self.requests = 0
+        """The number of small requests in flight."""
+        self.latency = Peak()
+        self.limit = LATE_SECONDS
+        """The seconds for which it may stay silent."""
+        self.passed_at = -inf
+        """When the latest request was sent that reached a quorum."""
+        self.is_checking = False
+        """Whether its one check is in flight."""
+        self.check_at = -inf
+        """The earliest time for another check, after one that has failed."""
+        self.probe_at = self.stream_check_at = inf
+        """When the next routine probe and check are due."""
+        self.unfit: Health | None = None
+        """The finding that it is a learner, corrupt or not serving. Only a probe can lift that."""
+        self.trust()
+
+    def trust(self) -> None:
+        """Forget every suspicion."""
+        self.since = inf
+        """When the first request was sent that has had no response since."""
+        self.suspect_at = inf
+        self.needs_quorum = False
+        """Whether only a response that proves a quorum clears it."""
+        self.reason = "no response"
+        self.eject_at = inf
+        self.ejected_at = inf
+
+    @property
+    def is_ejected(self) -> bool:
+        return self.ejected_at < inf
+
+
+class Connection(Protocol):
+    """The part of a subchannel that the monitor reads."""
+
+    url: str
+    liveness: Liveness
+
+    @property
+    def has_movable_streams(self) -> bool: ...

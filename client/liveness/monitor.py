@@ -1,0 +1,347 @@
+"""The one owner of the decision whether a member still works.
+
+Rule 1: suspicion. A connection is *suspect* once a small request is late or fails there, or a
+stream or a large request reports silence. It gets no new requests while another one is trusted.
+
+Rule 2: evidence. Silence counts against a connection only once another one has responded to a later
+request. The suspect is then *overtaken*. Unless it responds soon afterward, it is ejected and its
+streams move. An election or an overload delays all members, and ejects none.
+
+Rule 3: search. If something waits for a suspect that is not overtaken, the monitor checks one other
+connection after another. A check is a linearizable read, and the budget has to allow it.
+
+Rule 4: holding. A suspect that is not overtaken may mean that the leader is gone. A follower would
+forward a write to that leader, and leave its outcome unknown. So writes wait, but only while a
+check is in flight that can release them.
+
+Rule 5: recovery. A request in flight is the check. An overtaken connection that owes no response
+gets a real one, and it returns as soon as it responds.
+
+Rule 6: routine. A rare probe finds corrupt members and promoted learners, and keeps idle
+connections open. A connection with streams also gets checks, which find a lagging member.
+"""
+
+from collections.abc import Sequence
+from math import inf
+from random import Random
+from typing import Final, Protocol
+
+from ...balancers.api import Consistency, DoneInfo, Failure, Health, PickInfo, Safeguards
+from .budget import Budget
+from .connection import Connection, Liveness
+from .limits import (
+    LATE_SECONDS,
+    LATENCY_MULTIPLE,
+    PATIENCE_SECONDS,
+    PROMPT_SECONDS,
+    STALL_SECONDS,
+)
+from .signal import Signal
+
+JITTER: Final = 0.2
+"""The fraction by which a routine interval is extended at random, which spreads a fleet's work."""
+_QUORUM: Final = Consistency.QUORUM
+
+
+class Driver[C: Connection](Protocol):
+    """The channel's part. Its methods are called with the lock held, and defer their I/O."""
+
+    def usable(self) -> Sequence[C]:
+        """Return the connections that the balancer can pick."""
+        ...
+
+    def watched(self) -> Sequence[C]:
+        """Return those, and the spare connection."""
+        ...
+
+    def check(self, connection: C, *, is_probe: bool) -> None:
+        """Start a check or a probe, and report its result to :meth:`Monitor.checked`."""
+        ...
+
+    def eject(self, connection: C) -> None:
+        """Move the connection's streams and retry its calls."""
+        ...
+
+
+class Monitor[C: Connection]:
+    """The liveness of one channel's connections. The channel's lock guards it."""
+
+    def __init__(
+        self,
+        driver: Driver[C],
+        settings: Safeguards,
+        signal: Signal,
+        budget: Budget,
+        random: Random,
+    ) -> None:
+        self._driver = driver
+        self._settings = settings
+        self._signal = signal
+        self._budget = budget
+        self._random = random
+        self._passed_at = self._reached_at = -inf
+        """When the latest request was sent that reached a quorum, and that got any response."""
+        self._lost_at = -inf
+        """When a connection was last lost, whose member may have been the leader."""
+        self.searching_since = self._search_at = inf
+        self.lease_deadline = inf
+        """When a lease that waits for the search will be lost."""
+        self.review_at = -inf
+        """When :meth:`review` must run again before the following results are used."""
+        self.avoided: tuple[str, ...] = ()
+        """The endpoints that a request should use only as a last resort, worst last."""
+        self.avoided_locally: tuple[str, ...] = ()
+        """The same for serializable reads, which a learner can serve."""
+        self.is_in_doubt = False
+        """Whether the leader may be gone."""
+        self._is_alert = False
+        """Whether any response may change a decision."""
+
+    # Connections
+
+    def connected(self, connection: C, round_trip: float, now: float, *, is_learner: bool) -> None:
+        """Start watching a connection."""
+        state = connection.liveness
+        state.latency.add(round_trip, now)
+        state.probe_at = now + 2 * self._routine_interval()
+        state.stream_check_at = now + self._routine_interval()
+        if is_learner:
+            self._record_finding(state, Health(serving=True, learner=True), now)
+            state.check_at = now + PATIENCE_SECONDS
+        self.review_at = -inf
+
+    def lost(self, now: float) -> None:
+        """Record the loss of a connection."""
+        self._lost_at, self.review_at = now, -inf
+
+    # Requests
+
+    def sent(self, state: Liveness, request: PickInfo, now: float) -> None:
+        """Record a small request. A large one may be slow on any member."""
+        state.requests += 1
+        if request.consistency is _QUORUM:
+            state.needs_quorum = True
+        if state.since == inf:
+            state.since, state.suspect_at = now, now + state.limit
+
+    def ended(self, state: Liveness, outcome: DoneInfo, now: float) -> bool:
+        """Record the outcome of any request. Return whether :meth:`poll` has to run."""
+        request, failure, seconds, _, lost_to_hedge = outcome
+        state.requests -= request.is_small
+        if failure is None:
+            if not request.is_small:
+                return False
+            was_suspect = now >= state.suspect_at
+            self._responded(state, now - seconds, now, has_quorum=request.consistency is _QUORUM)
+            if not (was_suspect or self._is_alert):
+                return False
+        elif failure in (Failure.NOT_SENT, Failure.BROKEN, Failure.UNAVAILABLE):
+            self.failed(state, failure, now)
+        elif lost_to_hedge:
+            self.suspect(state, now - seconds, now)
+        elif failure is Failure.REFUSED and not state.is_ejected:
+            state.trust()
+        elif not state.requests and not state.is_checking and now < state.suspect_at:
+            state.trust()  # the call ended too early to prove anything
+        self.review_at = -inf
+        return True
+
+    def failed(self, state: Liveness, failure: Failure, now: float) -> None:
+        """Record that a connection could not serve a call or a stream."""
+        self.suspect(state, now, now, f"a request failed: {failure.name.lower()}")
+        self.search(now)
+
+    def suspect(self, state: Liveness, since: float, now: float, reason: str = "") -> None:
+        """Suspect a connection until it reaches a quorum. Requests after ``since`` overtake it."""
+        state.since, state.suspect_at = min(state.since, since), min(state.suspect_at, now)
+        state.needs_quorum, state.reason = True, reason or state.reason
+        self.review_at = -inf
+
+    def search(self, now: float, lease_deadline: float = inf) -> None:
+        """Look for a connection that reaches a quorum, because something waits for one."""
+        if self.searching_since == inf:
+            self.searching_since = self._search_at = now
+        self.lease_deadline = min(self.lease_deadline, lease_deadline)
+
+    def end_search(self) -> None:
+        """Stop the search until something asks for it again."""
+        self.searching_since = self._search_at = self.lease_deadline = inf
+
+    def checked(self, state: Liveness, health: Health, sent_at: float, now: float) -> None:
+        """Record the result of a check, or of a probe that includes one."""
+        state.is_checking, self.review_at = False, -inf
+        self._record_finding(state, health, now)
+        if health.answered and health.has_leader and state.unfit is None:
+            if not state.is_ejected:
+                self._signal.record(sent_at, now)
+            self._responded(state, sent_at, now, has_quorum=True)
+        else:
+            self.suspect(state, now, now, health.reason or ("" if state.unfit else "no leader"))
+            self._search_at = min(self._search_at, max(now, self.searching_since))
+        if now >= state.suspect_at:
+            is_busy = self._budget.has_saved(1)
+            longest = PATIENCE_SECONDS if is_busy else self._settings.probe_interval
+            state.check_at = now + min(max(now - state.since, PROMPT_SECONDS), longest)
+
+    def probed(self, state: Liveness, health: Health, now: float) -> None:
+        """Record the result of a routine probe, which proves no quorum."""
+        state.is_checking = False
+        self._record_finding(state, health, now)
+
+    def _record_finding(self, state: Liveness, health: Health, now: float) -> None:
+        if not health.answered:
+            return
+        is_unfit = health.learner or health.corrupt or not health.serving
+        state.unfit = health if is_unfit else None
+        if is_unfit:
+            problem = "corrupt" if health.corrupt else "a learner"
+            self.suspect(state, now, now, problem if health.serving else health.reason)
+            state.eject_at = now
+
+    def _responded(self, state: Liveness, sent_at: float, now: float, *, has_quorum: bool) -> None:
+        if state.is_ejected and now - sent_at > PROMPT_SECONDS and self._passed_at > sent_at:
+            return  # it is still slower than the others
+        state.latency.add(now - sent_at, now)
+        self._reached_at = max(self._reached_at, sent_at)
+        if has_quorum:
+            state.passed_at = max(state.passed_at, sent_at)
+            self._passed_at = max(self._passed_at, sent_at)
+        if (has_quorum or not state.needs_quorum) and state.unfit is None:
+            state.trust()
+
+    # Decisions
+
+    def _is_overtaken(self, state: Liveness) -> bool:
+        return (self._passed_at if state.needs_quorum else self._reached_at) >= state.since
+
+    def review(self, now: float) -> None:
+        """Decide which endpoints to avoid, and whether the leader is in doubt."""
+        self.review_at = now + LATE_SECONDS
+        usable, suspects = self._driver.usable(), []
+        for each in usable:
+            state = each.liveness
+            if now >= state.suspect_at:
+                suspects.append(each)
+                continue
+            self.review_at = min(self.review_at, state.suspect_at)
+            own_limit = min(LATENCY_MULTIPLE * state.latency.seconds, PATIENCE_SECONDS)
+            state.limit = self._signal.limit(max(own_limit, LATE_SECONDS))
+        pending = [each.liveness for each in suspects if not each.liveness.is_ejected]
+        has_trusted = len(suspects) < len(usable)
+        self.is_in_doubt = (
+            self._lost_at > self._passed_at
+            or any(each.needs_quorum and not self._is_overtaken(each) for each in pending)
+            or not has_trusted
+        )
+        self._is_alert = bool(pending) or self.is_in_doubt or self.searching_since < inf
+        if not has_trusted:  # silence everywhere tells no member from another
+            suspects = [each for each in suspects if each.liveness.is_ejected]
+        suspects.sort(key=lambda each: (each.liveness.unfit is not None, each.liveness.is_ejected))
+        self.avoided = tuple(each.url for each in suspects)
+        self.avoided_locally = tuple(
+            each.url for each in suspects if not _serves_as_learner(each.liveness, now)
+        )
+
+    def holds_writes(self, now: float) -> bool:
+        """Apply rule 4 to a write while the leader is in doubt."""
+        if not self._settings.holds_writes:
+            return False
+        self.search(now)
+        self._advance_search(now)
+        states = [each.liveness for each in self._driver.watched()]
+        # A suspect with a pending ejection is about to be replaced by the spare connection
+        return any(
+            not (state.is_ejected or state.unfit) and (state.is_checking or state.eject_at < inf)
+            for state in states
+        )
+
+    def poll(self, now: float) -> float:
+        """Start the checks and ejections that are due. Return when the next one is."""
+        due_at, watched = inf, self._driver.watched()
+        for each in watched:
+            if now >= each.liveness.suspect_at:
+                due_at = min(due_at, self._advance_suspect(each, now))
+            else:
+                due_at = min(due_at, self._advance_routine(each, now))
+        has_waiting = any(
+            now >= each.liveness.suspect_at and not self._is_overtaken(each.liveness)
+            for each in watched
+        )
+        self.review(now)
+        if not (self.is_in_doubt or has_waiting):
+            self.end_search()
+        self._advance_search(now)
+        return min(due_at, self._search_at)
+
+    def _advance_suspect(self, connection: C, now: float) -> float:
+        state = connection.liveness
+        if state.eject_at == inf:
+            if not self._is_overtaken(state):
+                if state.is_checking:  # a routine check has found it
+                    self.search(now)
+                return inf
+            state.eject_at = now + max(PROMPT_SECONDS, state.limit)
+        if now >= state.eject_at and not state.is_ejected:
+            state.ejected_at = now
+            self._driver.eject(connection)
+        due_at = inf if state.is_ejected else state.eject_at
+        if state.is_checking or state.requests:
+            return due_at
+        if now < state.check_at:
+            return min(due_at, state.check_at)
+        self._check(connection, now)
+        return due_at
+
+    def _advance_routine(self, connection: C, now: float) -> float:
+        state, settings = connection.liveness, self._settings
+        if state.is_checking:
+            return state.suspect_at
+        if now >= state.probe_at:
+            state.probe_at = now + 2 * self._routine_interval()
+            if not self._signal.is_slow:
+                state.is_checking = True
+                self._driver.check(connection, is_probe=True)
+        if not (connection.has_movable_streams and settings.stream_check_interval):
+            return state.probe_at
+        if now >= state.stream_check_at:
+            state.stream_check_at = now + self._routine_interval()
+            if not state.is_checking and now >= state.passed_at + settings.probe_interval:
+                self._check(connection, now)
+                return state.suspect_at
+        return min(state.probe_at, state.stream_check_at)
+
+    def check_spare(self, connection: C, now: float) -> None:
+        """Check a connection that was opened for the search in progress, if there is one."""
+        if self.searching_since < inf:
+            self._check(connection, now)
+
+    def _advance_search(self, now: float) -> None:
+        """Check one more connection, if that is due."""
+        if now < self._search_at:
+            return
+        self._search_at = now + PROMPT_SECONDS
+        idle = [
+            each
+            for each in self._driver.watched()
+            if not (each.liveness.is_checking or each.liveness.unfit)
+            and not (each.liveness.suspect_at <= now < each.liveness.check_at)
+        ]
+        if idle and (now < self.lease_deadline < inf or self._budget.allows(now)):
+            self._random.shuffle(idle)
+            self._check(max(idle, key=lambda each: each.liveness.since), now)
+            self._search_at = now + self._signal.limit(STALL_SECONDS)
+
+    def _check(self, connection: C, now: float) -> None:
+        state = connection.liveness
+        state.is_checking = state.needs_quorum = True
+        if state.since == inf:
+            state.since, state.suspect_at = now, now + max(state.limit, PROMPT_SECONDS)
+        self._driver.check(connection, is_probe=False)
+
+    def _routine_interval(self) -> float:
+        return self._settings.probe_interval * self._random.uniform(1.0, 1.0 + JITTER)
+
+
+def _serves_as_learner(state: Liveness, now: float) -> bool:
+    """Return whether a suspect is a learner that keeps no serializable read waiting."""
+    return state.unfit is not None and state.unfit.learner and not state.requests

@@ -1,0 +1,63 @@
+"""How fast the cluster responds."""
+
+from math import inf
+
+from .limits import LATENCY_MULTIPLE, PATIENCE_SECONDS, PROMPT_SECONDS
+
+
+class Peak:
+    """The slowest recent sample. A faster one replaces it after ``PATIENCE_SECONDS``.
+
+    Time alone does not lower it, because a quiet client may get no other sample during an overload.
+    """
+
+    __slots__ = ("_held_until", "seconds")
+
+    def __init__(self) -> None:
+        self.seconds = 0.0
+        self._held_until = -inf
+
+    def add(self, seconds: float, now: float) -> None:
+        if seconds >= self.seconds or now > self._held_until:
+            self.seconds, self._held_until = seconds, now + PATIENCE_SECONDS
+
+
+class Signal(Peak):
+    """The longest recent wait during which no member responded at all.
+
+    One slow member does not count while others respond. An update that is lost between threads is
+    harmless.
+    """
+
+    __slots__ = ("_prompt_from", "_responded_at")
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._responded_at = -inf
+        self._prompt_from = -inf
+        """When the latest request was sent that got a prompt response."""
+
+    def record(self, sent_at: float, now: float) -> None:
+        """Record the response to a small request."""
+        self.add(now - max(sent_at, self._responded_at), now)
+        self._responded_at = now
+        if sent_at > self._prompt_from and now - sent_at <= PROMPT_SECONDS:
+            self._prompt_from = sent_at
+
+    @property
+    def latency(self) -> float:
+        """The wait in seconds."""
+        return self.seconds
+
+    @property
+    def is_slow(self) -> bool:
+        """Whether the cluster may be overloaded, so that extra work would do harm."""
+        return self.seconds > PROMPT_SECONDS
+
+    def limit(self, min_seconds: float) -> float:
+        """Return a time limit for a response, which grows while the cluster is slow."""
+        return max(min_seconds, min(LATENCY_MULTIPLE * self.seconds, PATIENCE_SECONDS))
+
+    def was_prompt_since(self, moment: float) -> bool:
+        """Return whether a request that was sent after that moment got a prompt response."""
+        return self._prompt_from > moment
