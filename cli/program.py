@@ -6,6 +6,7 @@ A subcommand's module is imported on first use, to keep startup fast.
 import warnings
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import cache
 from importlib import import_module
 from pathlib import PurePath
 from typing import Any, Final
@@ -128,13 +129,11 @@ program: Final = Program(
 def run(argv: Sequence[str], name: str) -> int:
     """Run a command line and return the exit code."""
     with warnings.catch_warnings():
-        warnings.showwarning = _show_warning
+        # A command may create several clients, which have the same reason to warn
+        show_once = cache(stderr.warning)
+        # The source line of a warning means nothing to a CLI user
+        warnings.showwarning = lambda message, *_, **__: show_once(str(message))
         return _run(argv, name)
-
-
-def _show_warning(message: Warning | str, *_: object, **__: object) -> None:
-    """Print a Python warning without its source line, which means nothing to a CLI user."""
-    stderr.warning(str(message))
 
 
 def _run(argv: Sequence[str], name: str) -> int:

@@ -20,8 +20,10 @@ START_SECONDS_PER_CLIENT: Final = 0.5
 GRACE_SECONDS: Final = 25.0
 """A worker that overruns its load and the last request's timeout by this much is killed."""
 AUDIT_SECONDS: Final = 60.0
-# -P keeps the working directory off sys.path, where a file could shadow a library.
-_COMMAND: Final = (sys.executable, "-P", "-m", f"{__package__}.worker_main")
+# -P keeps the working directory off sys.path, where a file could shadow a library. The parent
+# has shown the warnings about settings, which must not pass for the reason of a failure.
+_OPTIONS: Final = ("-P", "-Wignore::FutureWarning")
+_COMMAND: Final = (sys.executable, *_OPTIONS, "-m", f"{__package__}.worker_main")
 
 
 class WorkerFailed(Exception):

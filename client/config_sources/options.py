@@ -1,5 +1,6 @@
 """Decide which balancer options apply to the selected policy."""
 
+import warnings
 from collections.abc import Mapping, Sequence
 from typing import Any
 lazy from difflib import get_close_matches
@@ -59,8 +60,10 @@ def _is_for_another_policy(
 
 def _accepts(policy: str | BalancingPolicy, options: Mapping[str, Any]) -> bool:
     try:
-        # Balancers do no I/O, so building one only validates its options
-        policy_of(policy).build(environment.new_random(), options)
+        # Balancers do no I/O, so building one only validates its options. The client's own
+        # balancer warns about removed ones.
+        with warnings.catch_warnings(action="ignore", category=FutureWarning):
+            policy_of(policy).build(environment.new_random(), options)
     except ConfigError, TypeError:  # Config reports a policy of the wrong type
         return False
     return True

@@ -59,27 +59,27 @@ def test_the_toml_configuration_loads(files: Path) -> None:
     ]
     assert (config.timeout, config.retry, config.keepalive_time) == (25.0, "exactly_once", None)
     assert (config.transport, config.max_concurrent_retries) == ("http2", 64)
-    assert balancers.HealthAwareOptions.of(config.balancer_options).eject_after == 3
+    with pytest.warns(FutureWarning, match="eject_after"):
+        balancers.HealthAwareOptions.of(config.balancer_options)
 
 
 def test_a_configuration_with_trial_within_loads(tmp_path: Path) -> None:
     path = ARCHIVES["2bf4425"].extract(tmp_path) / "files" / "client.toml"
     assert "trial_within = 1.5" in path.read_text("utf-8")
-    with Client.from_toml(path, endpoints=["127.0.0.1:1"]) as etcd:
-        assert etcd.config.balancer_options["eject_after"] == 3
+    with pytest.warns(FutureWarning, match="eject_after, .*trial_within"):
+        Client.from_toml(path, endpoints=["127.0.0.1:1"]).close()
 
 
 @pytest.mark.parametrize("release", ["2bf4425", "75b7593"])
 def test_the_yaml_and_json_configurations_load(release: str, tmp_path: Path) -> None:
     files = ARCHIVES[release].extract(tmp_path) / "files"
-    with Client(config=files / "client.yaml") as etcd:
+    with pytest.warns(FutureWarning, match="silence"), Client(config=files / "client.yaml") as etcd:
         config = etcd.config
     assert [(each.url, each.zone) for each in config.endpoints] == [
         ("http://a.invalid:2379", None),
         ("https://b.invalid:2379", "west"),
     ]
     assert (config.balancer, config.timeout) == ("health_aware", 90.0)
-    assert balancers.HealthAwareOptions.of(config.balancer_options).silence == 0.5
 
     with Client(config=files / "client.json") as etcd:
         config = etcd.config

@@ -5,6 +5,7 @@ surface.json is the record of 1.1.0, without the names that its manual calls for
 
 import json
 import os
+import re
 import subprocess
 import sys
 from functools import cache
@@ -24,7 +25,23 @@ from tests.support.promises.interfaces import NAME_LISTS
 from tests.support.promises.typed_program import typed_program
 
 PACKAGE = "etcd_pinwheel"
-RELEASED = json.loads(surface.RECORD.read_text("utf-8"))
+REMOVED_OPTIONS = (
+    "probe_timeout reprobe_first reprobe_max silence eject_after max_ejected_share hold_first"
+    " hold_max forgiven_after slow_start latency_memory max_lag"
+)
+"""``HealthAwareOptions`` ignores these with a warning, and its signature omits them."""
+
+
+def released() -> dict[str, Any]:
+    record: dict[str, Any] = json.loads(surface.RECORD.read_text("utf-8"))
+    options = record[f"{PACKAGE}.balancers"]["HealthAwareOptions"]
+    for name in REMOVED_OPTIONS.split():
+        del options[name]
+        options["()"] = re.sub(rf", {name}: [^,]+", "", options["()"])
+    return record
+
+
+RELEASED = released()
 CHANGED_NAMES = [
     "etcd_pinwheel.AsyncNamespace.once: every was 'day' by default, is None",
     "etcd_pinwheel.AsyncNamespace.queue: retry_delay was 0 by default, is None",

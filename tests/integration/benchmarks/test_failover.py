@@ -137,11 +137,11 @@ def test_every_policy_gets_the_users_settings_but_not_their_cluster(tmp_path, mo
     file.write_text(
         'endpoints = "etcds://app@prod?ca=/nowhere.pem&retry=exactly_once"\n'
         'balancer = "pinned_single"\nproxy = "http://proxy:3128"\nsync_interval = 5\n'
-        "[balancer_options]\ndial_timeout_seconds = 4\n[balancers.health_aware]\nsilence = 1"
+        "[balancer_options]\ndial_timeout_seconds = 4\n[balancers.health_aware]\nhedge_ratio = 1"
     )
     monkeypatch.setenv("ETCD_PINWHEEL_TIMEOUT", "2")
     clients = make_plan(config=file).clients
-    options = [{}, {"dial_timeout_seconds": 4}, {}, {"silence": 1}]
+    options = [{}, {"dial_timeout_seconds": 4}, {}, {"hedge_ratio": 1}]
     assert [Config(**client.settings) for client in clients] == [
         Config(balancer=name, balancer_options=own, timeout=2, retry="exactly_once")
         for name, own in zip(POLICIES, options, strict=True)

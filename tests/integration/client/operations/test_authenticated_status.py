@@ -16,7 +16,7 @@ pytestmark = pytest.mark.process
 Connect = Callable[..., Any]
 FAST_PROBES = {
     "balancer": "health_aware",
-    "balancer_options": {"probe_interval": 0.05, "reprobe_first": 0.05, "probe_timeout": 10.0},
+    "balancer_options": {"probe_interval": 0.05},
 }
 NO_USER = "etcdserver: user name is empty"
 INVALID_TOKEN = "etcdserver: invalid auth token"

@@ -102,7 +102,7 @@ def test_other_sources_show_no_secret_either(settings):
     [
         (f"PASSWORD:{SECRET}", "="),
         ("CA", f"ca.pem ETCD_PINWHEEL_PASSWORD={SECRET}"),
-        ("BALANCER_OPTIONS", f"password:{SECRET},silence=1"),
+        ("BALANCER_OPTIONS", f"password:{SECRET},hedge_ratio=1"),
     ],
 )
 def test_a_mistyped_variable_shows_no_secret(monkeypatch, variable, text):

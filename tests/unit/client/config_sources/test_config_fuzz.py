@@ -99,7 +99,7 @@ def test_any_variables(texts):
 @pytest.mark.parametrize("extreme", EXTREME_JSON)
 def test_extreme_json_in_a_variable(extreme):
     value = EXTREME_JSON[extreme].decode(errors="surrogateescape")
-    for option in ("probe_interval", "eject_after", "monotonic_reads"):
+    for option in ("probe_interval", "hedge_ratio", "monotonic_reads"):
         use(Config.from_environment, {"ETCD_PINWHEEL_BALANCER_OPTIONS": f'{{"{option}": {value}}}'})
 
 

@@ -88,8 +88,8 @@ def test_a_url_works_wherever_endpoints_do(read, toml):
         ("etcd://u:p,:@w@a", {"endpoints": "a", "username": "u", "password": "p,:@w"}),
         ("etcd://a?keepalive_time=off&", {"endpoints": "a", "keepalive_time": None}),
         (
-            "etcd://a?balancer_options.eject_after=3&balancer_options.silence=.5",
-            {"endpoints": "a", "balancer_options": {"eject_after": 3, "silence": 0.5}},
+            "etcd://a?balancer_options.probe_interval=3&balancer_options.latency_window=.5",
+            {"endpoints": "a", "balancer_options": {"probe_interval": 3, "latency_window": 0.5}},
         ),
     ],
 )
@@ -245,7 +245,10 @@ def test_the_working_directory_is_never_searched(toml, tmp_path, monkeypatch):
         ('endpoint = "a"\ntimeout = 30\n[etcd_pinwheel.balancer_options]', "timeout"),
         ('balancer = "round_robin"\n[etcd_pinwheel]\nendpoints = "a"', "balancer"),
         ('balancer = "mine:policy"\n[etcd_pinwheel]\nendpoints = "a"', "balancer"),
-        ('[etcd_pinwheel]\nendpoints = "a"\n[balancers.health_aware]\nsilence = 1', "balancers"),
+        (
+            '[etcd_pinwheel]\nendpoints = "a"\n[balancers.health_aware]\nlatency_window = 1',
+            "balancers",
+        ),
     ],
 )
 def test_a_misplaced_setting_is_an_error_not_dropped(toml, text, key):
@@ -294,26 +297,34 @@ def test_policy_suggests_balancer(read, toml):
 
 TABLES = """
 [balancers.health_aware]
-eject_after = 3
-silence = 0.5
+probe_interval = 3
+latency_window = 0.5
 [balancers.pinned_single]
 dial_timeout_seconds = 5
 [balancers.installed_elsewhere]
 speed = 1
 """
-FLAT = "[balancer_options]\neject_after = 3"
+FLAT = "[balancer_options]\nprobe_interval = 3"
 
 
 @pytest.mark.usefixtures("own_policies")
 @pytest.mark.parametrize(
     ("text", "environ", "options"),
     [
-        (TABLES, {}, {"eject_after": 3, "silence": 0.5}),
+        (TABLES, {}, {"probe_interval": 3, "latency_window": 0.5}),
         (TABLES, {"balancer": "pinned_single"}, {"dial_timeout_seconds": 5}),
         (TABLES, {"balancer": "round_robin"}, {}),
-        (TABLES, {"balancer_options": "silence = 2,"}, {"eject_after": 3, "silence": 2}),
-        (FLAT, {"balancer_options": '{"silence": 2}'}, {"eject_after": 3, "silence": 2}),
-        (FLAT, {"balancer_options": ""}, {"eject_after": 3}),
+        (
+            TABLES,
+            {"balancer_options": "latency_window = 2,"},
+            {"probe_interval": 3, "latency_window": 2},
+        ),
+        (
+            FLAT,
+            {"balancer_options": '{"latency_window": 2}'},
+            {"probe_interval": 3, "latency_window": 2},
+        ),
+        (FLAT, {"balancer_options": ""}, {"probe_interval": 3}),
         (FLAT, {"balancer": "round_robin"}, {}),
         (f'balancer = "health_aware"\n{FLAT}', {"balancer": "round_robin"}, {}),
         (
@@ -324,16 +335,16 @@ FLAT = "[balancer_options]\neject_after = 3"
         (FLAT, {"balancer": "own_policies:plain"}, {}),
         ("[balancer_options]\ndial_timeout_seconds = 5", {"balancer": "health_aware"}, {}),
         (f'balancer = "not_installed"\n{FLAT}', {"balancer": "round_robin"}, {}),
-        (FLAT, {"balancer": "own_policies:wrapper"}, {"eject_after": 3}),
+        (FLAT, {"balancer": "own_policies:wrapper"}, {"probe_interval": 3}),
         (
             "[balancer_options]\ndial_timeout_seconds = 5",
             {"balancer": "pinned_single"},
             {"dial_timeout_seconds": 5},
         ),
         (
-            '[balancers."own_policies:wrapper"]\nsilence = 2',
+            '[balancers."own_policies:wrapper"]\nlatency_window = 2',
             {"balancer": "own_policies:wrapper"},
-            {"silence": 2},
+            {"latency_window": 2},
         ),
     ],
 )
@@ -342,15 +353,9 @@ def test_the_selected_policy_gets_its_own_options(toml, text, environ, options):
     assert Client(config=config).config.balancer_options == options
 
 
-@pytest.mark.parametrize("table", ["balancer_options", "balancers.health_aware"])
-def test_a_stored_file_with_trial_within_loads(toml, table):
-    path = toml(f'[{table}]\ntrial_within = "2s"\nmax_lag = 1')
-    assert Client(config=path).config.balancer_options["max_lag"] == 1
-
-
 def test_an_argument_replaces_the_options_and_may_switch_the_policy(toml):
-    config = Config.from_toml(toml(TABLES), balancer_options={"max_lag": 1})
-    assert config.balancer_options == {"max_lag": 1}
+    config = Config.from_toml(toml(TABLES), balancer_options={"hedge_ratio": 1})
+    assert config.balancer_options == {"hedge_ratio": 1}
     assert Client(config=config, balancer="round_robin").config.balancer_options == {}
 
 

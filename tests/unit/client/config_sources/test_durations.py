@@ -15,11 +15,10 @@ from etcd_pinwheel.client.integrations.text_options import whole_seconds
 
 pytestmark = pytest.mark.usefixtures("no_variables")
 
-RATIOS = ("hedge_ratio", "max_ejected_share")
 DURATION_OPTIONS = [
     each.name
     for each in fields(HealthAwareOptions)
-    if each.type == "float" and each.name not in RATIOS
+    if each.type == "float" and each.name != "hedge_ratio"
 ]
 FORMAT = "must be a number of seconds, or a duration such as '500ms' or '1m30s'"
 
@@ -78,10 +77,9 @@ def test_every_duration_option_of_health_aware_accepts_a_unit(read):
         assert getattr(HealthAwareOptions.of(options), name) == 1.5
 
 
-@pytest.mark.parametrize("name", [*RATIOS, "eject_after"])
-def test_an_option_that_is_not_a_duration_rejects_a_unit(name):
-    with pytest.raises(ValueError, match=f"{name} must be .*; got '1s'"):
-        HealthAwareOptions.of({name: "1s"})
+def test_an_option_that_is_not_a_duration_rejects_a_unit():
+    with pytest.raises(ValueError, match="hedge_ratio must be a number; got '1s'"):
+        HealthAwareOptions.of({"hedge_ratio": "1s"})
 
 
 def test_the_dial_timeout_of_pinned_single_accepts_a_unit(read):
@@ -90,7 +88,8 @@ def test_the_dial_timeout_of_pinned_single_accepts_a_unit(read):
 
 
 @pytest.mark.parametrize(
-    ("policy", "name"), [("health_aware", "silence"), ("pinned_single", "dial_timeout_seconds")]
+    ("policy", "name"),
+    [("health_aware", "probe_interval"), ("pinned_single", "dial_timeout_seconds")],
 )
 def test_an_invalid_duration_option_gets_the_accepted_forms(policy, name):
     with pytest.raises(ConfigError, match=f"{name} {FORMAT}; got 'soon'"):

@@ -25,7 +25,7 @@ SETTINGS = {
     "keepalive_time": "off",
     "batch_reads": True,
     "balancer": "pinned_multi",
-    "balancers": {"health_aware": {"silence": 1}},
+    "balancers": {"health_aware": {"latency_window": 1}},
 }
 COMMENTED = {
     "etcd.yml": "---\n# staging\nbalancer: round_robin\t# as in Go\n"
@@ -40,7 +40,7 @@ etcd_pinwheel:
   endpoints: [a:2379, {url: "https://b", labels: {rack: "1"}}]
   metadata: {a: b}
   balancers:
-    health_aware: {silence: 250ms}
+    health_aware: {latency_window: 250ms}
 """
 
 
@@ -105,8 +105,8 @@ def test_a_file_is_read_as_editors_save_it(read, name, line_end, encoding):
 @pytest.mark.parametrize(
     "text",
     [
-        "balancer_options:\n  # silence: 1\ngrpc_options:\nzone: null\n",
-        "balancers:\n  health_aware:\n    # silence: 1\n",
+        "balancer_options:\n  # latency_window: 1\ngrpc_options:\nzone: null\n",
+        "balancers:\n  health_aware:\n    # latency_window: 1\n",
         "404: not found\netcd_pinwheel:\n  balancers: {}\n",
     ],
 )
@@ -126,7 +126,7 @@ def test_toml_may_have_any_name(read, name):
 def test_the_config_variable_may_name_a_yaml_file(tmp_path):
     (tmp_path / "etcd.yaml").write_text(YAML)
     config = Config.from_environment({"ETCD_PINWHEEL_CONFIG": str(tmp_path / "etcd.yaml")})
-    assert (config.timeout, config.balancer_options) == (3, {"silence": "250ms"})
+    assert (config.timeout, config.balancer_options) == (3, {"latency_window": "250ms"})
 
 
 @pytest.mark.parametrize(
