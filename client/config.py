@@ -72,14 +72,6 @@ TRANSPORTS: Final = get_args(TransportName)
 
 EXACTLY_ONCE_PREFIX: Final = "__etcd_pinwheel/once/"
 
-_DEFAULTS_BY_IDENTITY: Final = {
-    "keepalive_time": float("10"),
-    "keepalive_timeout": float("5"),
-    "connect_timeout": float("3"),
-}
-"""Defaults whose identity shows that the setting was omitted. Python may share the object of a
-literal with an application's."""
-
 
 @dataclass(frozen=True, kw_only=True)
 class Config:
@@ -153,15 +145,15 @@ class Config:
     """The passphrase of an encrypted key, including that of an endpoint with its own settings."""
     server_name: str | None = None
     """The name to verify in the server's certificate, instead of the endpoint's host."""
-    keepalive_time: float | None = _DEFAULTS_BY_IDENTITY["keepalive_time"]
+    keepalive_time: float | None = 10.0
     """How often to ping a connection that is in use. None disables pings. etcd disconnects clients
     that ping more often than every 5 seconds."""
-    keepalive_timeout: float = _DEFAULTS_BY_IDENTITY["keepalive_timeout"]
-    """How long to wait for the response to a ping. If both keepalive settings are omitted,
-    ``health_aware`` waits up to 20 seconds while no member responds."""
-    connect_timeout: float = _DEFAULTS_BY_IDENTITY["connect_timeout"]
-    """The timeout of a connection attempt to one address, including the TLS handshake. If it is
-    omitted, ``health_aware`` waits up to 20 seconds for the handshake of an accepted connection."""
+    keepalive_timeout: float = 5.0
+    """How long to wait for the response to a ping. While no other connection responds either,
+    ``health_aware`` waits up to 20 seconds."""
+    connect_timeout: float = 3.0
+    """The timeout of a connection attempt to one address, including the TLS handshake.
+    ``health_aware`` gives an accepted connection at least 20 seconds to finish its handshake."""
     reconnect_backoff_max: float = 2.0
     """The longest delay between connection attempts. Each attempt resolves the name again."""
     retry_backoff_first: float = 0.025
@@ -251,13 +243,6 @@ class Config:
 
     def __repr__(self) -> str:
         return repr_without_keys(self)
-
-    def __getstate__(self) -> dict[str, Any]:
-        """Leave out the omitted settings, because a pickle does not preserve identity."""
-        return {name: each for name, each in vars(self).items() if not is_omitted(self, name)}
-
-    def __setstate__(self, state: Mapping[str, Any]) -> None:
-        vars(self).update(_DEFAULTS_BY_IDENTITY, **state)
 
     def _check_chain_settings(self) -> None:
         name = "interceptors"
@@ -361,11 +346,6 @@ class Config:
 
 SECRET_SETTINGS: Final = frozenset(each.name for each in fields(Config) if not each.repr)
 """The settings that may hold a credential, which no output shows. ``repr=False`` declares one."""
-
-
-def is_omitted(config: Config, name: str) -> bool:
-    """Return whether a connection's time limit is left to the client."""
-    return name in _DEFAULTS_BY_IDENTITY and getattr(config, name) is _DEFAULTS_BY_IDENTITY[name]
 
 
 def with_full_paths(config: Config) -> Config:

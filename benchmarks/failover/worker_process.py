@@ -3,13 +3,11 @@
 import subprocess
 import sys
 import threading
-from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
-from ...client.config import Config, is_omitted
 from ...server_stub import system
 from .clients import ClientSpec
 from .job import AUDIT, BEGIN, DONE, READY, STOP, TRACEBACK_FILE, Job
@@ -34,12 +32,6 @@ class WorkerFailed(Exception):
         self.traceback = traceback
 
 
-def _explicit(settings: Mapping[str, Any]) -> dict[str, Any]:
-    """Drop the time limits that the user omitted, which JSON would turn into explicit ones."""
-    config = Config(**settings)
-    return {name: value for name, value in settings.items() if not is_omitted(config, name)}
-
-
 class WorkerProcess:
     """A running worker.
 
@@ -51,8 +43,7 @@ class WorkerProcess:
         self.job = replace(job, recording=str(directory / "recording.json"))
         self._failure = ""
         self._stderr = directory / "stderr"
-        settings = job.settings if client.command else _explicit(job.settings)
-        replace(self.job, settings=settings).save(directory / "job.json")
+        self.job.save(directory / "job.json")
         with self._stderr.open("w") as stderr:
             self._process = subprocess.Popen(
                 [*(client.command or _COMMAND), str(directory / "job.json")],

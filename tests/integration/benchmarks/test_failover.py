@@ -35,7 +35,6 @@ from etcd_pinwheel.benchmarks.failover.validity import Leadership, without_inval
 from etcd_pinwheel.benchmarks.failover.worker_process import WorkerFailed, WorkerProcess
 from etcd_pinwheel.cli.program import run as pinwheel
 from etcd_pinwheel.cli.tools.bench import failover as failover_command
-from etcd_pinwheel.client.config import is_omitted
 from tests.support.benchmarks.failover_runs import outcome, put, steady
 
 POLICIES = ["pinned_multi", "pinned_single", "round_robin", "health_aware"]
@@ -442,17 +441,6 @@ def test_a_worker_that_dies_is_reported(tmp_path):
         process.begin(0.0)
         with pytest.raises(WorkerFailed, match=r"exited while connecting: no such thing$"):
             process.recording()
-
-
-def test_a_worker_gets_only_the_time_limits_that_the_user_has_set(tmp_path):
-    (tmp_path / "etcd.toml").write_text("keepalive_time = 10.0")
-    client = make_plan(config=tmp_path / "etcd.toml").clients[-1]
-    WorkerProcess(client, Job([], "", 0.0, 0.0, settings=client.settings), tmp_path).close()
-    config = Config(**Job.load(tmp_path / "job.json").settings)
-    assert (is_omitted(config, "connect_timeout"), is_omitted(config, "keepalive_time")) == (
-        True,
-        False,
-    )
 
 
 def test_a_worker_that_hangs_is_killed(tmp_path, monkeypatch):

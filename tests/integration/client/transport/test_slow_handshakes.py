@@ -27,21 +27,17 @@ class BusyMember(Forwarder):
         super().close()
 
 
-@pytest.mark.parametrize("settings", [{}, {"connect_timeout": 3.0}], ids=["default", "explicit"])
-def test_only_the_default_timeout_lets_a_late_handshake_finish(server, connect, settings):
+def test_a_late_handshake_may_finish(server, connect):
     def state():
         return etcd.endpoints[f"http://{busy.endpoint}"].state.value
 
     with BusyMember(server.endpoint) as busy:
-        etcd = connect([server.endpoint, busy.endpoint], **settings)
+        etcd = connect([server.endpoint, busy.endpoint], connect_timeout=3.0)
         etcd.put("k", "v", timeout=20)
         eventually(lambda: state() == "failing", 30)
         with pytest.raises(CallError):  # outlasts the backoff of a further attempt
             etcd.maintenance.status(busy.endpoint, timeout=1)
-        if settings:
-            eventually(lambda: busy.waiting > 1, 30)
-        else:
-            assert busy.waiting == 1
+        assert busy.waiting == 1
         busy.has_time.set()
         eventually(lambda: state() == "ready", 30)
         etcd.close()
