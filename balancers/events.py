@@ -113,5 +113,15 @@ class GoingAway(NamedTuple):
     endpoint: Endpoint
 
 
-RequestAwareEvent: TypeAlias = Event | LeaderFound | GoingAway
+class LoadChanged(NamedTuple):
+    """Event: the whole cluster has become slow, or prompt again.
+
+    Args:
+        is_slow: Whether it is slow. Preferring some members would then overload them.
+    """
+
+    is_slow: bool
+
+
+RequestAwareEvent: TypeAlias = Event | LeaderFound | GoingAway | LoadChanged
 """The events of a :class:`RequestAwareBalancer`."""

@@ -20,6 +20,7 @@ from ..api import (
     Failure,
     GoingAway,
     LeaderFound,
+    LoadChanged,
     PickInfo,
     RequestAwareAction,
     RequestAwareEvent,
@@ -85,6 +86,8 @@ class HealthAware:
         match event:
             case GoingAway(endpoint):
                 return [Drain(endpoint)]  # a member waits for its streams before it stops
+            case LoadChanged(is_slow):
+                self.__router.is_slow = is_slow
             case LeaderFound():
                 self.__router.leader_found(event)
         return self.update(event, now) if isinstance(event, Event) else ()

@@ -21,7 +21,7 @@ from ..api import (
 )
 from .leader import LeaderTracker
 from .options import HealthAwareOptions
-from .selection import SLOW_SECONDS, Member, Selector
+from .selection import SLOW_SECONDS, Member, Selector, in_zone
 
 
 class Router:
@@ -36,6 +36,8 @@ class Router:
         self._connected: list[Member] = []
         self._leader: Member | None = None
         self._stream_host: Member | None = None
+        self.is_slow = False
+        """Whether the whole cluster is slow."""
 
     # Events
 
@@ -86,6 +88,8 @@ class Router:
         kind, leader = request.kind, self._leader
         if kind is RequestKind.STREAM:
             member = self._host_among(candidates)
+        elif self.is_slow:
+            member = self._selectors[kind].less_loaded(in_zone(candidates))
         elif kind is RequestKind.WRITE and leader and leader in candidates and _is_prompt(leader):
             member = leader
         else:

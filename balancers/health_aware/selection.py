@@ -67,10 +67,13 @@ class Selector:
         self._picks += 1
         if self._picks > PICKS_PER_TRIAL and now >= self._trial_at:
             self._picks, self._trial_at = 0, now + MEMORY_SECONDS
-            return min(_in_zone(candidates), key=lambda each: each.latencies[self._kind].sample_at)
+            return min(in_zone(candidates), key=lambda each: each.latencies[self._kind].sample_at)
         if candidates is not self._candidates:
             self._candidates, self._preferred = candidates, self.fastest(candidates)
-        pool = self._preferred
+        return self.less_loaded(self._preferred)
+
+    def less_loaded(self, pool: Sequence[Member]) -> Member:
+        """Apply rule 4."""
         count = len(pool)
         if count == 1:
             return pool[0]
@@ -80,11 +83,11 @@ class Selector:
 
     def fastest(self, candidates: Sequence[Member]) -> Sequence[Member]:
         """Apply rules 1 and 2. A member without a measurement counts as fast."""
-        members, kind = _in_zone(candidates), self._kind
+        members, kind = in_zone(candidates), self._kind
         best = min(each.latencies[kind].seconds or inf for each in members)
         limit = inf if best > SLOW_SECONDS else best * WINDOW_RATIO + self._window_seconds
         return [each for each in members if each.latencies[kind].seconds <= limit]
 
 
-def _in_zone(members: Sequence[Member]) -> Sequence[Member]:
+def in_zone(members: Sequence[Member]) -> Sequence[Member]:
     return [each for each in members if each.is_local] or members

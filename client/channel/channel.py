@@ -113,6 +113,8 @@ class Channel:
                 self.login, dispatcher, self.checks, self.pool
             )
         self._balancer_timer_at = inf
+        self._is_slow = False
+        """What the balancer was last told about the load."""
         self._held: set[object] = set()
         """The calls whose writes the balancer is holding."""
         self._total_held = 0
@@ -173,6 +175,9 @@ class Channel:
         """Pick with the suspects as a last resort, unless a write has to wait."""
         if now >= monitor.review_at:
             monitor.review(now)
+            if self._is_slow != self.signal.is_slow:
+                self._is_slow = self.signal.is_slow
+                self.report(api.LoadChanged(self._is_slow))
         if monitor.is_in_doubt and request.kind is _WRITE and monitor.holds_writes(now):
             return None
         avoided = monitor.avoided_locally if request.kind is _LOCAL else monitor.avoided

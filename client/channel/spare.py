@@ -20,7 +20,13 @@ from random import Random
 from typing import Final
 
 from ...balancers.api import Identity
-from ..liveness.limits import CHECK_SECONDS, OVERDUE_SECONDS, STALL_SECONDS, TRIAL_SECONDS
+from ..liveness.limits import (
+    CHECK_SECONDS,
+    OVERDUE_SECONDS,
+    PATIENCE_SECONDS,
+    STALL_SECONDS,
+    TRIAL_SECONDS,
+)
 from ..liveness.monitor import JITTER, Monitor
 from ..liveness.signal import Signal
 from ..runtime.dispatcher import Dispatcher
@@ -89,8 +95,6 @@ class Spare:
         has_passed = state.passed_at >= min(current.liveness.since, self._monitor.searching_since)
         if is_needed and has_passed and now < state.suspect_at:
             self._pool.promote(spare)
-        elif state.is_ejected:
-            self._close()
         elif not self._monitor.is_in_doubt and self._monitor.searching_since == inf:
             if spare.member_id in reached:
                 self._misses, self._dials, self._dialed_at = (self._misses or 0) + 1, 0, -inf
@@ -138,11 +142,15 @@ class Spare:
         since = self._monitor.searching_since
         if not since <= self._dialed_at <= now:
             self._dialed_at, self._dials = since, 0
-        delay = self._delay(self._signal.limit(STALL_SECONDS) if may_reach_more else TRIAL_SECONDS)
-        if now < (deadline := self._monitor.lease_deadline):
-            delay = min(delay, max((deadline - self._dialed_at) / 2, STALL_SECONDS))
-        if now < self._dialed_at + delay:
-            return self._dialed_at + delay
+        if may_reach_more and not self._signal.is_slow:
+            due_at = self._dialed_at + self._delay(STALL_SECONDS)
+        else:
+            due_at = max(self._dialed_at, self._signal.responded_at) + self._delay(TRIAL_SECONDS)
+        last_chance_at = self._monitor.lease_deadline - PATIENCE_SECONDS
+        if self._dialed_at < last_chance_at or not self._dials:
+            due_at = min(due_at, last_chance_at)
+        if now < due_at:
+            return due_at
         self._dial(open_ones[self._dials % len(open_ones)], now)
         return now + STALL_SECONDS
 

@@ -47,6 +47,7 @@ class State(Enum):
 
 
 _RETIRED: Final = (State.DRAINING, State.ABANDONED)
+_IN_USE: Final = (State.IDENTIFYING, State.READY, State.SPARE)
 TRANSITIONS: Final = {
     State.IDLE: (State.DIALING, *_RETIRED),
     State.DIALING: (State.IDENTIFYING, State.READY, State.FAILED, *_RETIRED),
@@ -177,7 +178,7 @@ class Subchannel:
 
     def may_close(self, waited_seconds: float) -> bool:
         """Decide whether an overdue ping ends the connection. A stall must not end them all."""
-        is_kept = self.state in (State.IDENTIFYING, State.READY) and not self.liveness.is_ejected
+        is_kept = self.state in _IN_USE and not self.liveness.is_ejected
         return not is_kept or waited_seconds >= CHECK_SECONDS
 
     def attach(self, connection: Any) -> None:

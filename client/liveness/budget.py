@@ -62,6 +62,6 @@ class Budget:
             return True
         if now < self._trial_at:
             return False
-        self._trial_at = now + self._trial_seconds
+        self._trial_at = now + (TRIAL_SECONDS if self._signal.is_slow else self._trial_seconds)
         self._trial_seconds = min(2 * self._trial_seconds, TRIAL_SECONDS)
         return True

@@ -35,6 +35,7 @@ from .limits import (
     PATIENCE_SECONDS,
     PROMPT_SECONDS,
     STALL_SECONDS,
+    TRIAL_SECONDS,
 )
 from .signal import Signal
 
@@ -177,7 +178,7 @@ class Monitor[C: Connection]:
             self._responded(state, sent_at, now, has_quorum=True)
         else:
             self.suspect(state, now, now, health.reason or ("" if state.unfit else "no leader"))
-            self._search_at = min(self._search_at, max(now, self.searching_since))
+        self._search_at = min(self._search_at, max(now, self.searching_since))
         if now >= state.suspect_at:
             is_busy = self._budget.has_saved(1)
             longest = PATIENCE_SECONDS if is_busy else self._settings.probe_interval
@@ -214,17 +215,24 @@ class Monitor[C: Connection]:
     def _is_overtaken(self, state: Liveness) -> bool:
         return (self._passed_at if state.needs_quorum else self._reached_at) >= state.since
 
+    def _lacks_evidence(self, state: Liveness, now: float) -> bool:
+        """Return whether a suspect has not been overtaken by a prompt response yet."""
+        if now < state.suspect_at or state.is_ejected:
+            return False
+        return not (self._is_overtaken(state) and self._signal.was_prompt_since(state.since))
+
     def review(self, now: float) -> None:
         """Decide which endpoints to avoid, and whether the leader is in doubt."""
         self.review_at = now + LATE_SECONDS
         usable, suspects = self._driver.usable(), []
+        longest = TRIAL_SECONDS if self._signal.is_slow else PATIENCE_SECONDS
         for each in usable:
             state = each.liveness
             if now >= state.suspect_at:
                 suspects.append(each)
                 continue
             self.review_at = min(self.review_at, state.suspect_at)
-            own_limit = min(LATENCY_MULTIPLE * state.latency.seconds, PATIENCE_SECONDS)
+            own_limit = min(LATENCY_MULTIPLE * state.latency.seconds, longest)
             state.limit = self._signal.limit(max(own_limit, LATE_SECONDS))
         pending = [each.liveness for each in suspects if not each.liveness.is_ejected]
         has_trusted = len(suspects) < len(usable)
@@ -263,10 +271,7 @@ class Monitor[C: Connection]:
                 due_at = min(due_at, self._advance_suspect(each, now))
             else:
                 due_at = min(due_at, self._advance_routine(each, now))
-        has_waiting = any(
-            now >= each.liveness.suspect_at and not self._is_overtaken(each.liveness)
-            for each in watched
-        )
+        has_waiting = any(self._lacks_evidence(each.liveness, now) for each in watched)
         self.review(now)
         if not (self.is_in_doubt or has_waiting):
             self.end_search()
@@ -275,12 +280,16 @@ class Monitor[C: Connection]:
 
     def _advance_suspect(self, connection: C, now: float) -> float:
         state = connection.liveness
-        if state.eject_at == inf:
-            if not self._is_overtaken(state):
-                if state.is_checking:  # a routine check has found it
-                    self.search(now)
-                return inf
-            state.eject_at = now + max(PROMPT_SECONDS, state.limit)
+        if self._is_overtaken(state):
+            # On a slow cluster, members differ by as much as they take
+            grace = max(PROMPT_SECONDS, state.limit)
+            if not self._signal.was_prompt_since(state.since):
+                grace = self._signal.limit(grace)
+            state.eject_at = min(state.eject_at, now + grace)
+        elif state.eject_at == inf:
+            if state.is_checking:  # a routine check has found it
+                self.search(now)
+            return inf
         if now >= state.eject_at and not state.is_ejected:
             state.ejected_at = now
             self._driver.eject(connection)

@@ -2,7 +2,7 @@
 
 from math import inf
 
-from .limits import LATENCY_MULTIPLE, PATIENCE_SECONDS, PROMPT_SECONDS
+from .limits import LATENCY_MULTIPLE, PATIENCE_SECONDS, PROMPT_SECONDS, TRIAL_SECONDS
 
 
 class Peak:
@@ -23,26 +23,28 @@ class Peak:
 
 
 class Signal(Peak):
-    """The longest recent wait during which no member responded at all.
+    """The cluster's recent peak latency.
 
-    One slow member does not count while others respond. An update that is lost between threads is
+    A slow response does not count if a prompt one has overtaken it, because then only its member
+    was slow. An update that is lost between threads is
     harmless.
     """
 
-    __slots__ = ("_prompt_from", "_responded_at")
+    __slots__ = ("_prompt_from", "responded_at")
 
     def __init__(self) -> None:
         super().__init__()
-        self._responded_at = -inf
+        self.responded_at = -inf
         self._prompt_from = -inf
         """When the latest request was sent that got a prompt response."""
 
     def record(self, sent_at: float, now: float) -> None:
         """Record the response to a small request."""
-        self.add(now - max(sent_at, self._responded_at), now)
-        self._responded_at = now
-        if sent_at > self._prompt_from and now - sent_at <= PROMPT_SECONDS:
-            self._prompt_from = sent_at
+        self.responded_at = now
+        if sent_at >= self._prompt_from:
+            self.add(now - sent_at, now)
+            if now - sent_at <= PROMPT_SECONDS:
+                self._prompt_from = sent_at
 
     @property
     def latency(self) -> float:
@@ -56,7 +58,7 @@ class Signal(Peak):
 
     def limit(self, min_seconds: float) -> float:
         """Return a time limit for a response, which grows while the cluster is slow."""
-        return max(min_seconds, min(LATENCY_MULTIPLE * self.seconds, PATIENCE_SECONDS))
+        return max(min_seconds, min(LATENCY_MULTIPLE * self.seconds, TRIAL_SECONDS))
 
     def was_prompt_since(self, moment: float) -> bool:
         """Return whether a request that was sent after that moment got a prompt response."""
