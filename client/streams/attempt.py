@@ -1,13 +1,12 @@
 """One stream on one subchannel, from the balancer's pick to the report of its outcome."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from ...balancers.api import DoneInfo, Failure, ResponseHeader
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..auth.token import Token, reject_if_known
-from ..channel.checks.health import find_member_id
 from ..channel.subchannel import StreamRegistration, Subchannel
 from ..error_handler.request_kinds import STREAM
 from ..errors import EtcdError
@@ -17,7 +16,6 @@ from ..process.clock import monotonic
 from ..runtime import events
 from ..runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
 from .stream import CancelStream, StreamView
-from .throttle import Throttle
 
 UNANSWERED: Final = AttemptFailed(Code.DEADLINE_EXCEEDED, "stream not answered")
 
@@ -29,6 +27,8 @@ class StreamAttempt:
     """The transport's :class:`.MessageStream`, or None until it is opened."""
     number = 0
     """The pump's number for the stream. The main stream has 0."""
+    avoided: Sequence[str] = ()
+    """The endpoints that its pick should pass over."""
 
     def __init__(
         self, caller: Caller, rpc: Rpc[Any, Any], clock: Callable[[], float] = monotonic
@@ -62,39 +62,24 @@ class StreamAttempt:
     def view(self) -> StreamView:
         """Describe the stream's surroundings."""
         channel, subchannel = self._caller.channel, self._subchannel
-        throttle = Throttle(channel)
-        view = StreamView(
-            channel.safeguards.stream_check_interval, channel.history.revision, throttle=throttle
-        )
         if subchannel is None or self.stream is None:
-            return view
-        return view._replace(
+            return StreamView()
+        return StreamView(
+            check_seconds=channel.safeguards.stream_check_interval,
+            revision=channel.history.revision,
+            slow_seconds=channel.signal.limit(0.0),
             missing_bytes=self.stream.missing_bytes,
+            seconds_since_pass=self._clock() - subchannel.liveness.passed_at,
+            member_id=subchannel.member_id,
             has_proxy=subchannel.has_proxy,
             profile=subchannel.info.profile,
             has_certificate=channel.checks.has_certificate(subchannel),
         )
 
-    def read_member_id(self, timeout_seconds: float, then: Callable[[int], None]) -> None:
-        """Ask which member responds on the stream's connection. Call this without any lock."""
+    def doubt(self, seconds_left: float) -> None:
+        """Tell the channel that the stream owes a response. Call this without any lock."""
         if self._subchannel is not None:
-            checks = self._caller.channel.checks
-            checks.start(find_member_id, self._subchannel, then, lambda _: 0, timeout_seconds)
-
-    def warn_if_grpc_proxy(self) -> None:
-        """Find out whether the stream's token passes grpc-proxy. Call this without any lock."""
-        if self._subchannel is not None and self.token is not None and self.token.metadata:
-            self._caller.channel.checks.warn_if_grpc_proxy(self._subchannel, self.token)
-
-    def has_alternative(self) -> bool:
-        """Return whether a connection other than the stream's is ready."""
-        own = self._subchannel
-        return own is not None and self._caller.channel.count_ready(besides=[own]) > 0
-
-    def report_overdue(self) -> None:
-        """Tell the balancer that the stream owes a response."""
-        if self._subchannel is not None:
-            self._caller.channel.doubt(self._subchannel)
+            self._caller.channel.doubt(self._subchannel, seconds_left)
 
     def cancel(self) -> None:
         """Cancel the stream, if there is one yet."""

@@ -8,11 +8,12 @@ The same read gives a new watch its start on a server that does not report one (
 """
 
 from collections.abc import Iterable
+from math import inf
 from typing import Final
 
 from ...protos.etcdserverpb import ResponseHeader
 from ..server_profile import Profile
-from .stream import ReadRevision
+from .watch_reads import ReadRevision
 from .watcher import Watcher
 
 RECHECK_SECONDS: Final = 1.0
@@ -31,7 +32,7 @@ class HistoryCheck:
 
         Their revisions were recorded before the read, because later ones may exceed its result.
         """
-        self.retry_at: float | None = None
+        self.retry_at = inf
         """The time at which to retry a failed read."""
 
     def add(self, watcher: Watcher) -> None:

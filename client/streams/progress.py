@@ -20,11 +20,13 @@ that watch's created response.
 
 import re
 from collections.abc import Iterable
+from math import inf
 from random import Random
 from typing import Final, NamedTuple
 
 from ...protos.etcdserverpb import WatchProgressRequest, WatchRequest
-from .stream import ReadVersion, SendMessage
+from .stream import SendMessage
+from .watch_reads import ReadVersion
 from .watcher import Watcher, WatcherState
 
 PROGRESS_RETRY_SECONDS: Final = 0.5
@@ -84,10 +86,10 @@ class ProgressRequests:
         """Whether the outstanding request was sent before any application asked for progress."""
         self.is_ignored = False
         """Whether the server has dropped the last request."""
-        self.refresh_at: float | None = None
-        """The time of the next background request, or None if there will be none."""
-        self.overdue_at: float | None = None
-        """The time at which the last request counts as dropped, or None if none is outstanding."""
+        self.refresh_at = inf
+        """The time of the next background request. Infinite if there will be none."""
+        self.overdue_at = inf
+        """The time at which the last request counts as dropped. Infinite if none is in flight."""
 
     def add(self, watcher: Watcher) -> None:
         """Request progress for this watch."""
@@ -114,23 +116,23 @@ class ProgressRequests:
 
     def schedule_refresh(self, now: float) -> None:
         """Schedule the next background request, unless there is one or it would prove nothing."""
-        if self.refresh_at is None and (self._in_order or self._version_reads_left):
+        if self.refresh_at == inf and (self._in_order or self._version_reads_left):
             self.refresh_at = now + self._random.uniform(*REFRESH_SECONDS)
 
     def start_refresh_if_due(self, now: float, *, has_watches: bool) -> None:
         """Handle the refresh timer, which stops while the stream has no live watch."""
-        if self.refresh_at is None or self.refresh_at > now:
+        if self.refresh_at > now:
             return
-        self.refresh_at = None
+        self.refresh_at = inf
         if has_watches:
             self.refresh()
             self.schedule_refresh(now)
 
     def expire_request(self, now: float) -> bool:
         """Stop waiting for an overdue response, and return whether there was one."""
-        if self.overdue_at is None or self.overdue_at > now:
+        if self.overdue_at > now:
             return False
-        self.overdue_at, self.is_ignored = None, True
+        self.overdue_at, self.is_ignored = inf, True
         return True
 
     def refresh(self) -> None:
@@ -145,7 +147,7 @@ class ProgressRequests:
         """Return the next step toward getting progress, or None if there is nothing to do yet."""
         if self._in_order is False:
             self._is_refresh_due = False
-        if self.overdue_at is not None or not self.is_due:
+        if self.overdue_at < inf or not self.is_due:
             return None
         if self._in_order is None:
             if self._is_reading_version:
@@ -156,12 +158,12 @@ class ProgressRequests:
 
     def heartbeat(self, now: float) -> SendMessage[WatchRequest] | None:
         """Return a background request for any version, unless it is unlikely to get a response."""
-        if self.is_ignored and self.refresh_at is not None:
+        if self.is_ignored and self.refresh_at < inf:
             return None  # the next background request will show whether that has changed
         if self._in_order:  # it takes the place of the next one
-            self.refresh_at = None
+            self.refresh_at = inf
             self.schedule_refresh(now)
-        return self._request(now, is_background=True) if self.overdue_at is None else None
+        return self._request(now, is_background=True) if self.overdue_at == inf else None
 
     def _request(self, now: float, *, is_background: bool) -> SendMessage[WatchRequest]:
         self._is_refresh_due = self._is_refresh_due and not self._in_order
@@ -182,7 +184,7 @@ class ProgressRequests:
 
     def record_response(self, revision: int, live: Iterable[Watcher]) -> list[Progress]:
         """Record a progress response, and return what it means for each watch that it covers."""
-        self.overdue_at, self.is_ignored = None, False
+        self.overdue_at, self.is_ignored = inf, False
         self._responses += 1
         proven = revision if self._in_order else None
         covered = [each for each in live if proven is None or self._covers(each, revision)]

@@ -3,41 +3,33 @@
 stream.py has the machine's side. The drivers are drivers/pump.py in aio and sync.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Literal, TypeAlias
 
 from ...protos.errors import Code
-from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
 from ...protos.rpc import Rpc
-from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
 from ..channel.checks import diagnose_stream
 from ..channel.subchannel import Runtime, Subchannel
-from ..errors import ConfigError, EtcdError, NotSent, PermissionDenied
+from ..errors import ConfigError, NotSent
 from ..interceptors.caller import Caller
 from ..process.clock import clock_that_counts_sleep
 from ..runtime import events
-from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, CallBlocking, Flow, Metadata
+from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata
 from .attempt import StreamAttempt
 from .stream import (
     Actions,
     CancelStream,
-    CheckPermission,
     Doubt,
     Notify,
     OnExtraStream,
     OpenStream,
     PromoteStream,
-    RangeSummary,
-    ReadMemberId,
-    ReadRevision,
-    ReadVersion,
-    RefreshRevision,
+    Read,
+    ReportLatency,
     SendMessage,
     SetTimer,
     StreamMachine,
-    Summaries,
-    SummarizeRange,
 )
 
 Part: TypeAlias = Literal["interceptor", "balancer"]
@@ -120,65 +112,31 @@ class Pump[Q, R]:
                 case OnExtraStream(number, CancelStream() as how):
                     self._cancel(how, number)
                 case PromoteStream(number):
-                    if silent := self._attempts.get(0):  # it may have ended during the race
-                        callbacks.append(silent.report_overdue)
                     self._cancel(CancelStream(unanswered=True))
                     main = self._attempts[0] = self._attempts.pop(number)
                     main.number, self._last_endpoint = 0, main.endpoint
-                    callbacks.append(main.warn_if_grpc_proxy)
-                case Doubt() if silent := self._attempts.get(0):
-                    callbacks.append(silent.report_overdue)
-                case RefreshRevision(key):
-                    callbacks += self._spawn(read_revision(self.caller, key), lambda *_: (), None)
-                case ReadMemberId(seconds):
-                    main = self._attempts[0]
-                    report = partial(self._on_member_id, main)
-                    callbacks.append(partial(main.read_member_id, seconds, report))
-                case ReadRevision(key, range_end):
-                    flow = read_revision(self.caller, key, range_end)
-                    callbacks += self._spawn(flow, self.machine.revision_read, None)
-                case SummarizeRange():
-                    reads = summarize_range(self.caller, action)
-                    callbacks += self._spawn(reads, self.machine.range_summarized, Summaries())
-                case ReadVersion(stream):
-                    version_read = partial(self.machine.version_read, stream)
-                    endpoint = self._last_endpoint
-                    callbacks += self._spawn(
-                        read_version(self.caller, endpoint), version_read, None
-                    )
-                case CheckPermission(subject, key, range_end):
-                    callbacks += self._spawn(
-                        check_permission(self.caller, key, range_end),
-                        partial(self.machine.permission_checked, subject),
-                        NotSent("no thread is available", code=Code.UNAVAILABLE, rpc=KV_RANGE.path),
-                    )
+                case Doubt(seconds_left):
+                    callbacks.append(partial(self._attempts[0].doubt, seconds_left))
+                case ReportLatency(seconds):
+                    callbacks.append(partial(self.caller.channel.stream_responded, seconds))
+                case Read():
+                    callbacks += self._spawn(action)
         return callbacks
 
-    def _spawn[X](
-        self, flow: Flow[X], event: Callable[[X, float], Actions[Q]], failure: X
-    ) -> list[Callable[[], None]]:
-        """Run a flow in the background, and pass its result to the machine.
+    def _spawn[X](self, read: Read[X]) -> list[Callable[[], None]]:
+        """Run a read in the background, and pass its result to the machine.
 
-        If no thread can be started, return a callback that passes ``failure`` instead.
+        If no thread can be started, return a callback that reports the failure instead.
         """
 
         def report(result: X) -> None:
-            self.update(partial(event, result))
+            self.update(partial(read.then, result))
 
         try:
-            self._runtime.spawn(flow, report)
+            self._runtime.spawn(read.run(self.caller, self._last_endpoint), report)
         except RuntimeError, MemoryError:
-            return [partial(report, failure)]
+            return [partial(report, read.not_started())]
         return []
-
-    def _on_member_id(self, attempt: StreamAttempt, member_id: int) -> None:
-        """Pass the result of ReadMemberId to the machine, unless its stream has been replaced."""
-
-        def event(now: float) -> Actions[Q]:
-            is_current = self._attempts.get(0) is attempt
-            return self.machine.member_id_read(member_id, now) if is_current else ()
-
-        self.update(event)
 
     def _on_timer(self) -> None:
         """Tell the machine that its timer fired."""
@@ -212,25 +170,19 @@ class Pump[Q, R]:
         """Tell the machine that a stream has ended."""
         self._attempts.pop(attempt.number, None)
         if attempt.number:
-            return [Doubt(), *self.machine.on_extra_stream_end(attempt.number, error, now)]
+            return self.machine.on_extra_stream_end(attempt.number, error, now)
         return self.machine.on_stream_end(error, now)
 
-    def _place(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> Flow[Subchannel]:
-        """Pick a stream's endpoint. The main stream avoids the one that it had to leave."""
-        # A first rival on another connection is trial enough. The balancer hears of its end.
-        if len(overdue) > 1 or (overdue and not overdue[0].has_alternative()):
-            for each in overdue:
-                each.report_overdue()
+    def _place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
+        """Get a stream's token, and pick its endpoint."""
         # The machine retries by itself, and needs the rejection to explain a lost lease
         login = self.caller.stream_token(self._rpc, awaits_rotation=False)
         attempt.token = yield from self._guarded("interceptor", login)
-        avoided = [each.endpoint for each in overdue] if attempt.number else [self._last_endpoint]
         subchannel = yield from self._guarded(
-            "balancer", self.caller.pick_for_stream(self._rpc, tried=[*filter(None, avoided)])
+            "balancer", self.caller.pick_for_stream(self._rpc, tried=attempt.avoided)
         )
         if attempt.token is not None and attempt.token.metadata:
-            if not overdue:  # a rival adds no request, unless it wins
-                self.caller.channel.checks.warn_if_grpc_proxy(subchannel, attempt.token)
+            self.caller.channel.checks.warn_if_grpc_proxy(subchannel, attempt.token)
             self.machine.diagnose = partial(diagnose_stream, subchannel, self._rpc)
         return subchannel
 
@@ -241,7 +193,7 @@ class Pump[Q, R]:
         except Exception as error:
             if events.is_expected(error):
                 raise
-            raise _failed(part, error, self._rpc) from error
+            raise application_failure(part, error, self._rpc) from error
 
     def _metadata_for(self, attempt: StreamAttempt) -> Metadata:
         """Return the metadata of the next stream, after the ``on_stream`` hooks have run."""
@@ -253,7 +205,7 @@ class Pump[Q, R]:
             events.background_error("interceptor_failed", error)
             raise
         except Exception as error:
-            raise _failed("interceptor", error, self._rpc) from error
+            raise application_failure("interceptor", error, self._rpc) from error
 
     # Actions of the machine
 
@@ -266,12 +218,15 @@ class Pump[Q, R]:
         raise NotImplementedError
 
     def _start(self, number: int, how: OpenStream) -> None:
-        overdue = list(self._attempts.values()) if how.is_rival else []
+        """Open a stream. A rival avoids the others, and the main stream the endpoint it left."""
+        avoided = [each.endpoint for each in self._attempts.values()] if how.is_rival else []
+        if not number:
+            avoided = [self._last_endpoint]
         attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
-        attempt.number = number
-        self._open(attempt, overdue)
+        attempt.number, attempt.avoided = number, [*filter(None, avoided)]
+        self._open(attempt)
 
-    def _open(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
+    def _open(self, attempt: StreamAttempt) -> None:
         """Start a thread or task that runs :meth:`_place`, and then reads the stream."""
         raise NotImplementedError
 
@@ -282,89 +237,7 @@ class Pump[Q, R]:
             attempt.drop(how)
 
 
-def read_revision(caller: Caller, key: bytes, end: bytes = b"") -> Flow[ResponseHeader | None]:
-    """Read the store's revision with a linearizable read. Return None if that fails."""
-    request = RangeRequest(key=key, range_end=end, count_only=True)
-    try:
-        reply = yield from caller.invoke(KV_RANGE, request)
-    except Exception as error:
-        events.unexpected_error(error)
-        return None
-    return reply.header
-
-
-def summarize_range(caller: Caller, wanted: SummarizeRange) -> Flow[Summaries]:
-    """Summarize a range at an earlier revision and now, with linearizable reads."""
-
-    def read(revision: int) -> Flow[RangeSummary | None]:
-        request = RangeRequest(
-            key=wanted.key,
-            range_end=wanted.range_end,
-            revision=revision,
-            sort_target=RangeRequest.MOD,
-            sort_order=RangeRequest.DESCEND,
-            keys_only=True,
-            limit=1,
-        )
-        try:
-            reply = yield from caller.invoke(KV_RANGE, request)
-        except Exception as error:
-            events.unexpected_error(error)
-            return None
-        newest = reply.kvs[0].mod_revision if reply.kvs else 0
-        return RangeSummary(reply.count, newest, reply.header)
-
-    # A cheap read comes first, so that an outage does not pass for an expensive scan
-    if (yield from read_revision(caller, wanted.key)) is None:
-        return Summaries()
-    started = caller.now()
-    earlier = (yield from read(wanted.earlier_revision)) if wanted.earlier_revision else None
-    current = yield from read(0)
-    return Summaries(earlier, current, caller.now() - started)
-
-
-def read_version(caller: Caller, endpoint: str) -> Flow[str | None]:
-    """Read a member's etcd version, such as ``3.5.8``. Return None if that fails.
-
-    Some releases allow Status only for root, but serve the version page to anyone.
-    """
-    subchannel = caller.channel.pool.current.get(endpoint)
-    if subchannel and subchannel.info.version:
-        return subchannel.info.version
-    try:
-        reply = yield from caller.at(endpoint, MAINTENANCE_STATUS, StatusRequest())
-    except PermissionDenied:
-        return (yield from _read_version_page(caller, endpoint))
-    except Exception as error:
-        if caller.channel.has_endpoint(endpoint):  # a removed one raises InvalidArgument
-            events.unexpected_error(error)
-        return None
-    return reply.version
-
-
-def _read_version_page(caller: Caller, endpoint: str) -> Flow[str | None]:
-    if caller.version_page is None:
-        return None
-    try:
-        member = caller.channel.pool.current[endpoint].endpoint
-        version: str = yield CallBlocking(partial(caller.version_page, member))
-    except Exception:  # the page is only a fallback, and may not be served
-        return None
-    return version
-
-
-def check_permission(caller: Caller, key: bytes, range_end: bytes) -> Flow[EtcdError | None]:
-    """Read one key of a range. Return the error, or None if the user may read it."""
-    try:
-        yield from caller.invoke(
-            KV_RANGE, RangeRequest(key=key, range_end=range_end, limit=1, keys_only=True)
-        )
-    except Exception as error:
-        return error if events.is_expected(error) else _failed("interceptor", error, KV_RANGE)
-    return None
-
-
-def _failed(part: Part, error: Exception, rpc: Rpc[Any, Any]) -> NotSent:
+def application_failure(part: Part, error: Exception, rpc: Rpc[Any, Any]) -> NotSent:
     """Log an exception from the application's code, and return a failure that the machine retries.
 
     Ending the machine instead would cost every watch or lease that shares its stream.

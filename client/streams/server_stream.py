@@ -92,9 +92,7 @@ class ServerStreamSource:
         self._rpc = rpc
         self._caller = caller
         self._endpoint = endpoint
-        self._backoff = BackoffSequence(
-            environment.new_random(), first_seconds=0.05, max_seconds=1.0
-        )
+        self._backoff = BackoffSequence(environment.new_random(), max_seconds=1.0)
         self._tried: list[str] = []
         self._token_rejections = TokenRejections()
         started = monotonic()
@@ -154,7 +152,7 @@ class ServerStreamSource:
 
     @property
     def _left_to_begin(self) -> float:
-        return max(0.001, self._begin_by - monotonic())
+        return self._caller.left(self._begin_by)
 
     def prepare_retry(self, error: EtcdError, request: Message, has_begun: bool) -> Flow[None]:
         """Wait before the next attempt, or raise the error if there is none."""

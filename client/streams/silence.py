@@ -17,7 +17,7 @@ from enum import Enum, auto
 from math import inf
 from typing import Final
 
-from .stream import RangeSummary, Summaries, SummarizeRange
+from .watch_reads import RangeSummary, Summaries, SummarizeRange
 from .watcher import Watcher, WatcherState
 
 SILENCE_SECONDS: Final = 10.0
@@ -52,11 +52,9 @@ class SilenceChecks:
         self._rest_until = -inf
 
     @property
-    def due_at(self) -> float | None:
-        """The time of the next step, or None while a read is in flight."""
-        if self._reading or not self._due:
-            return None
-        return max(next(iter(self._due.values())), self._rest_until)
+    def due_at(self) -> float:
+        """The time of the next step. Infinite while a read is in flight."""
+        return max(next(iter(self._due.values()), inf), self._rest_until)
 
     def heard(self, watcher: Watcher, revision: int, now: float) -> None:
         """Record a watch's creation after a revision, or its events up to that revision."""
@@ -74,7 +72,7 @@ class SilenceChecks:
 
     def next_step(self, now: float) -> SummarizeRange | tuple[Step, Watcher] | None:
         """Return a read to start, a watch to create again or to end, or None if nothing is due."""
-        while (due_at := self.due_at) is not None and due_at <= now:
+        while self.due_at <= now:
             watcher, _ = self._due.popitem(last=False)
             if watcher.state is not WatcherState.LIVE:
                 continue
@@ -82,7 +80,7 @@ class SilenceChecks:
             if (step := silence.step) is not Step.READ:
                 silence.step = Step.END
                 return step, watcher
-            self._reading = watcher, silence
+            self._reading, self._rest_until = (watcher, silence), inf
             revision = 0 if silence.baseline else silence.since_revision
             is_past = revision <= watcher.known_revision
             private = watcher.private

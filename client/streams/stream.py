@@ -4,9 +4,8 @@ Rule 1: A machine never blocks and never sends. A pump (pump.py, and drivers/cor
 sync) reports one event at a time, and executes the returned actions in order::
 
     pump -> machine     opened, received, on_stream_end, on_timer, and the users' requests
-    machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, ReadRevision,
-                        CheckPermission, SummarizeRange, ReadVersion, OnExtraStream,
-                        PromoteStream, RefreshRevision, ReadMemberId
+    machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, Read, Doubt,
+                        ReportLatency, OnExtraStream, PromoteStream
 
 Rule 2: OpenStream is followed by ``opened`` and later ``on_stream_end``, or by the latter alone.
 After CancelStream, the pump reports no further events for that stream.
@@ -39,12 +38,12 @@ from random import Random
 from typing import Any, Final, NamedTuple
 
 from ...protos.errors import Code
-from ...protos.etcdserverpb import ResponseHeader
 from ...protos.rpc import Rpc
 from ..error_handler.backoff import BackoffSequence
 from ..errors import NoLeader, TimedOut
+from ..interceptors.caller import Caller
+from ..runtime.flow import Flow
 from ..server_profile import Profile
-from .throttle import Throttle
 
 STABLE_SECONDS: Final = 1.0
 """A stream that served for this long counts as healthy, and resets the backoff when it breaks."""
@@ -126,29 +125,6 @@ SUSPECT_RESTORE: Final = Notify("history")
 
 
 @dataclass(frozen=True, slots=True)
-class ReadRevision:
-    """Read the store's revision linearizably, and report it to ``revision_read``."""
-
-    key: bytes
-    """A key that the user may read."""
-    range_end: bytes = b""
-
-
-@dataclass(frozen=True, slots=True)
-class RefreshRevision:
-    """Read the store's revision linearizably, so that a later :class:`StreamView` has it."""
-
-    key: bytes
-
-
-@dataclass(frozen=True, slots=True)
-class ReadMemberId:
-    """Ask who responds on the main stream's connection, and report it to ``member_id_read``."""
-
-    timeout_seconds: float
-
-
-@dataclass(frozen=True, slots=True)
 class Doubt:
     """Tell the channel that the main stream owes a response, so that it checks the connection."""
 
@@ -157,48 +133,28 @@ class Doubt:
 
 
 @dataclass(frozen=True, slots=True)
-class CheckPermission:
-    """Check that the user may read these keys, and report the result to ``permission_checked``."""
+class ReportLatency:
+    """Tell the channel how long the response to a heartbeat took."""
 
-    subject: object
-    key: bytes
-    range_end: bytes
+    seconds: float
 
 
 @dataclass(frozen=True, slots=True)
-class SummarizeRange:
-    """Read a range at an earlier revision and now, and report both to ``range_summarized``."""
+class Read[X]:
+    """Run unary calls in the background. Subclasses define them."""
 
-    key: bytes
-    range_end: bytes
-    earlier_revision: int
-    """0 omits the first read."""
+    then: Callable[[X, float], Actions[Any]] = field(
+        default=lambda result, now: (), kw_only=True, compare=False
+    )
+    """The machine's event that gets the result."""
 
+    def run(self, caller: Caller, endpoint: str) -> Flow[X]:
+        """Make the calls, without raising. ``endpoint`` is that of the main stream."""
+        raise NotImplementedError
 
-@dataclass(frozen=True, slots=True)
-class RangeSummary:
-    """The number of keys in a range, and their highest ``mod_revision`` or 0."""
-
-    count: int
-    mod_revision: int
-    header: ResponseHeader = field(compare=False)
-
-
-@dataclass(frozen=True, slots=True)
-class Summaries:
-    """The result of SummarizeRange. None stands for a read that was omitted or has failed."""
-
-    earlier: RangeSummary | None = None
-    current: RangeSummary | None = None
-    scan_seconds: float = 0.0
-
-
-@dataclass(frozen=True, slots=True)
-class ReadVersion:
-    """Read the etcd version of the stream's member, and report it to ``version_read``."""
-
-    stream: int
-    """The stream's sequence number, to be passed back with the result."""
+    def not_started(self) -> Any:
+        """Return the result if no thread can run the calls."""
+        return None
 
 
 type Action[Q] = (
@@ -207,15 +163,11 @@ type Action[Q] = (
     | CancelStream
     | OnExtraStream[Q]
     | PromoteStream
-    | RefreshRevision
     | SetTimer
     | Notify
-    | ReadRevision
-    | ReadMemberId
     | Doubt
-    | CheckPermission
-    | SummarizeRange
-    | ReadVersion
+    | ReportLatency
+    | Read[Any]
 )
 type Actions[Q] = Sequence[Action[Q]]
 
@@ -224,22 +176,23 @@ class StreamView(NamedTuple):
     """The pump's knowledge of the main stream's surroundings."""
 
     check_seconds: float = 0.0
-    """The interval at which the balancer wants the stream checked, or 0 for never."""
+    """The interval of the heartbeats that the balancer wants, or 0 for none."""
     revision: int = 0
     """The highest revision that the client has seen."""
+    slow_seconds: float = 0.0
+    """The wait for a response that the cluster's recent latency explains."""
     missing_bytes: int = 0
     """The rest of a message that is arriving, if the transport reports that."""
+    seconds_since_pass: float = inf
+    """The age of the latest request that reached a quorum on the stream's connection."""
+    member_id: int = 0
+    """The member that responded last on that connection."""
     has_proxy: bool = False
     """Whether a proxy may send other requests to other members."""
     profile: Profile = Profile.ETCD
     """The kind of server that the connection's checks have found."""
-    throttle: Throttle = Throttle()
     has_certificate: bool = False
     """Whether the connection presents a client certificate."""
-
-    def allows_stream(self, waited_seconds: float) -> bool:
-        """Ask the budget for another stream, because the last one was silent for this long."""
-        return self.throttle.allows_stream(waited_seconds, has_proxy=self.has_proxy)
 
 
 class StreamMachine[Q, R]:
@@ -263,10 +216,10 @@ class StreamMachine[Q, R]:
         self._actions: list[Action[Q]] = []
         self._requests = 0
         """The number of messages sent on the latest stream."""
-        self._served_since: float | None = None
+        self._served_since = inf
         self._reopen_at = 0.0
-        self._idle_since: float | None = None
-        self._wake_at: float | None = None
+        self._idle_since = inf
+        self._wake_at = inf
 
     # Events, reported by the pump
 
@@ -275,7 +228,7 @@ class StreamMachine[Q, R]:
         if self.phase is Phase.OPENING:
             self.phase = Phase.OPEN
             self._requests = 0
-            self._served_since = None
+            self._served_since = inf
             self._on_open(now)
         return self._settle(now)
 
@@ -293,7 +246,7 @@ class StreamMachine[Q, R]:
 
     def on_timer(self, now: float) -> Actions[Q]:
         """Handle the expiry of the timer set by the last SetTimer."""
-        self._wake_at = None
+        self._wake_at = inf
         if self.phase is not Phase.CLOSED:
             self._on_time(now)
         return self._settle(now)
@@ -308,28 +261,6 @@ class StreamMachine[Q, R]:
 
     def on_extra_stream_end(self, number: int, error: Exception | None, now: float) -> Actions[Q]:
         """Handle an extra stream that ended or failed to open."""
-        raise NotImplementedError
-
-    def revision_read(self, header: ResponseHeader | None, now: float) -> Actions[Q]:
-        """Handle the result of ReadRevision. ``header`` is None if the read failed."""
-        raise NotImplementedError
-
-    def member_id_read(self, member_id: int, now: float) -> Actions[Q]:
-        """Handle the result of ReadMemberId. ``member_id`` is 0 if the read failed."""
-        raise NotImplementedError
-
-    def permission_checked(
-        self, subject: object, error: Exception | None, now: float
-    ) -> Actions[Q]:
-        """Handle the result of CheckPermission. ``error`` is None if the keys are readable."""
-        raise NotImplementedError
-
-    def range_summarized(self, summaries: Summaries, now: float) -> Actions[Q]:
-        """Handle the result of SummarizeRange."""
-        raise NotImplementedError
-
-    def version_read(self, stream: int, version: str | None, now: float) -> Actions[Q]:
-        """Handle the result of ReadVersion. ``version`` is None if the read failed."""
         raise NotImplementedError
 
     def close(self, error: Exception) -> Actions[Q]:
@@ -370,8 +301,8 @@ class StreamMachine[Q, R]:
     def _on_close(self, error: Exception) -> None:
         raise NotImplementedError
 
-    def _next_time(self) -> float | None:
-        """Return the time at which ``_on_time`` must run next."""
+    def _next_time(self) -> float:
+        """Return the time at which ``_on_time`` must run next, which may be infinite."""
         raise NotImplementedError
 
     # Helpers for subclasses
@@ -385,22 +316,12 @@ class StreamMachine[Q, R]:
 
     def _served(self, now: float) -> None:
         """Record that the server has responded on the stream, rather than just accepted it."""
-        if self._served_since is None:
-            self._served_since = now
+        self._served_since = min(self._served_since, now)
 
     def _unanswered(self, text: str, rpc: Rpc[Any, Any]) -> TimedOut:
         """Return the error for a request that the stream has not served."""
         text = "; ".join(filter(None, (text, self.diagnose())))
         return TimedOut(text, code=Code.DEADLINE_EXCEEDED, rpc=rpc.path, attempts=1)
-
-    def _abandon_stream(self, error: Exception, now: float) -> None:
-        """Cancel an unresponsive stream so that it reopens on another endpoint."""
-        self._reopen(CancelStream(unanswered=True), error, now)
-
-    def _promote(self, number: int, now: float) -> None:
-        """Replace the main stream with an extra one that has responded."""
-        self._do(PromoteStream(number))
-        self.phase, self._requests, self._served_since = Phase.OPEN, 1, now
 
     def _reopen(self, cancel: CancelStream, error: Exception | None, now: float) -> None:
         """Cancel the stream and schedule a new one."""
@@ -410,13 +331,13 @@ class StreamMachine[Q, R]:
 
     def _settle(self, now: float) -> Actions[Q]:
         """Open or cancel the stream as the state requires, and return all pending actions."""
-        if self.phase is Phase.WAITING and not self._wanted():
+        if self.phase is Phase.CLOSED:
+            return self._drain()
+        if self.phase is Phase.WAITING and (now >= self._reopen_at or not self._wanted()):
             self.phase = Phase.IDLE
         if self.phase is Phase.OPEN:
             self._linger(now)
-        elif self._wanted() and (
-            self.phase is Phase.IDLE or (self.phase is Phase.WAITING and now >= self._reopen_at)
-        ):
+        elif self.phase is Phase.IDLE and self._wanted():
             self.phase = Phase.OPENING
             self._do(OpenStream())
         self._set_timer()
@@ -430,21 +351,20 @@ class StreamMachine[Q, R]:
         A stream without requests ends at once, because the balancer awaits its first response.
         """
         if self._wanted():
-            self._idle_since = None
+            self._idle_since = inf
             return
-        if self._idle_since is None:
-            self._idle_since = now
+        self._idle_since = min(self._idle_since, now)
         if now - self._idle_since >= self.linger_seconds or not self._requests:
-            self._idle_since = None
+            self._idle_since = inf
             self._do(CancelStream())
             self.phase = Phase.IDLE
             self._on_idle()
 
     def _lose(self, error: Exception | None, now: float) -> None:
-        if self._served_since is not None and now - self._served_since >= STABLE_SECONDS:
+        if now - self._served_since >= STABLE_SECONDS:
             self._backoff.reset()
             self._lost_at = now
-        self._served_since = self._idle_since = None
+        self._served_since = self._idle_since = inf
         self.last_error = error
         self.phase = Phase.WAITING
         delay = self._backoff.next_seconds()
@@ -454,19 +374,14 @@ class StreamMachine[Q, R]:
         self._on_loss(error, now)
 
     def _set_timer(self) -> None:
-        times = [self._next_time()]
+        wake_at = min(self._next_time(), self._idle_since + self.linger_seconds)
         if self.phase is Phase.WAITING:
-            times.append(self._reopen_at)
-        if self.phase is Phase.OPEN and self._idle_since is not None:
-            times.append(self._idle_since + self.linger_seconds)
-        wake_at = min((time for time in times if time is not None), default=None)
-        if self.phase is Phase.CLOSED:
-            wake_at = None
+            wake_at = min(wake_at, self._reopen_at)
         if wake_at != self._wake_at:
             self._wake_at = wake_at
-            self._do(SetTimer(wake_at))
+            self._do(SetTimer(None if wake_at == inf else wake_at))
 
     def _drain(self) -> Actions[Q]:
         actions = self._actions.copy()
-        self._actions.clear()  # the parts of a machine share the list
+        self._actions.clear()  # a heartbeat appends to the same list
         return actions

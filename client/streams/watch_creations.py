@@ -21,6 +21,7 @@ A *ping* (heartbeat.py) is a create request too. It is always alone in flight.
 from collections import OrderedDict
 from enum import Enum, auto
 from itertools import count
+from math import inf
 from typing import Final
 
 from ...protos.etcdserverpb import WatchCreateRequest, WatchResponse
@@ -56,8 +57,8 @@ class Creations:
         """In request order. The application may have closed these watches since."""
         self._ids = count(FIRST_ASSIGNED_ID)
         self._mode = _Mode.STARTING
-        self.deadline: float | None = None
-        """The time at which to abandon the stream, or None if no request is in flight."""
+        self.deadline = inf
+        """The time at which to abandon the stream. Infinite if no request is in flight."""
         self.profile: Profile | None = None
         """The kind of server that serves this stream, or None until a response has revealed it."""
         self.expected: Profile | None = None
@@ -110,14 +111,13 @@ class Creations:
         if hint is Profile.EMULATION:  # the first watch would otherwise fetch its whole history
             self.expected = hint
 
-    def record_profile(self, profile: Profile) -> None:
+    def _record_profile(self, profile: Profile) -> None:
         """Record the kind of server that serves this stream."""
         self.profile = self.expected = profile
 
-    def postpone_deadline(self, until: float) -> None:
-        """Give the requests in flight until then, because the stream is busy with events."""
-        if self.deadline is not None:
-            self.deadline = max(self.deadline, until)
+    def postpone_deadline(self, now: float) -> None:
+        """Restart the timeout of the requests in flight, because the stream may only be busy."""
+        self.deadline = max(self.deadline, now + CREATE_TIMEOUT_SECONDS)
 
     def try_start_ping(self) -> bool:
         """Return whether to send a ping. A request in flight makes it unnecessary."""
@@ -151,7 +151,7 @@ class Creations:
 
     def stream_lost(self) -> list[Watcher]:
         """Remove and return the watches whose request was in flight."""
-        unanswered, self._in_flight, self.deadline = self._in_flight, {}, None
+        unanswered, self._in_flight, self.deadline = self._in_flight, {}, inf
         return list(unanswered.values())
 
     def start_next(self, now: float) -> tuple[Watcher, int] | None:
@@ -160,8 +160,7 @@ class Creations:
         limit = MAX_IN_FLIGHT if self._mode is _Mode.PIPELINED and self._may_pipeline else 1
         if not queue or len(self._in_flight) >= limit or self.lacks_start(next(iter(queue))):
             return None
-        if self.deadline is None:
-            self.deadline = now + CREATE_TIMEOUT_SECONDS
+        self.deadline = min(self.deadline, now + CREATE_TIMEOUT_SECONDS)
         if self._is_pinging:
             return None
         watcher, _ = queue.popitem(last=False)
@@ -173,14 +172,14 @@ class Creations:
     def finish(self, response: WatchResponse, now: float) -> Watcher | None:
         """Remove and return the watch that a created response is for, or None for a ping."""
         if self.profile is None and response.canceled and response.header.cluster_id:
-            self.record_profile(Profile.ETCD)
+            self._record_profile(Profile.ETCD)
         if not self._in_flight:
-            self._is_pinging, self.deadline = False, None
+            self._is_pinging, self.deadline = False, inf
             return None
         has_requested_id = response.watch_id in self._in_flight
         watch_id = response.watch_id if has_requested_id else next(iter(self._in_flight))
         watcher = self._in_flight.pop(watch_id)
-        self.deadline = now + CREATE_TIMEOUT_SECONDS if self._in_flight else None
+        self.deadline = now + CREATE_TIMEOUT_SECONDS if self._in_flight else inf
         if not response.canceled and self._mode in (_Mode.STARTING, _Mode.PROBING):
             self._take_step(response, has_requested_id=has_requested_id)
         return watcher
@@ -189,14 +188,14 @@ class Creations:
         """Choose the next mode, and record the profile if the response reveals it."""
         if self._mode is _Mode.PROBING:
             self._mode = _Mode.PIPELINED if has_requested_id else _Mode.SERIAL
-            self.record_profile(Profile.ETCD if has_requested_id else Profile.GRPC_PROXY)
+            self._record_profile(Profile.ETCD if has_requested_id else Profile.GRPC_PROXY)
         elif has_requested_id and created.header.revision:
             self._mode = _Mode.PROBING
             if self.expected is Profile.EMULATION:
                 self.expected = None
         else:
             self._mode = _Mode.SERIAL
-            self.record_profile(profile_of(created.header))
+            self._record_profile(profile_of(created.header))
 
 
 def probe_for(watcher: Watcher) -> Watcher:

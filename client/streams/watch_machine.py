@@ -1,8 +1,8 @@
 """The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
 See watcher.py for the rules that prevent gaps, watch_creations.py for the pipelining of create
-requests, watch_buffers.py for slow consumers, heartbeat.py and move_backoff.py for silent streams,
-private_range.py and silence.py for grpc-proxy, and stream.py for the stream's lifecycle.
+requests, watch_buffers.py for slow consumers, heartbeat.py for silent streams, private_range.py and
+silence.py for grpc-proxy, and stream.py for the stream's lifecycle.
 
 A stream keeps the token that it was opened with, but tokens expire. A watch that is rejected for an
 expired token is created on a new stream with a new token. etcd 3.5 reports an expired token as
@@ -14,6 +14,8 @@ has been created before waits for the next token, as it would wait out a member 
 watch fails with the rejection, like a unary call.
 """
 
+from copy import replace
+from functools import partial
 from random import Random
 from typing import Final
 
@@ -23,9 +25,8 @@ from ..error_handler.advice import explain_denial, explain_missing_user
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import CallError, ConfigError, HistoryLost, PermissionDenied, Unauthenticated
 from ..server_profile import Profile
-from .heartbeat import PING, RECHECK_SECONDS, Heartbeat
+from .heartbeat import Heartbeat
 from .history import HistoryCheck
-from .move_backoff import MoveBackoff
 from .private_range import NONCE_BYTES
 from .progress import ProgressRequests
 from .silence import SilenceChecks, Step
@@ -33,14 +34,10 @@ from .stream import (
     SUSPECT_RESTORE,
     Actions,
     CancelStream,
-    CheckPermission,
     Notify,
-    OnExtraStream,
     Phase,
     SendMessage,
     StreamMachine,
-    Summaries,
-    SummarizeRange,
 )
 from .watch_buffers import Buffers
 from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations, probe_for
@@ -53,6 +50,7 @@ from .watch_errors import (
     stalled,
 )
 from .watch_failures import FATAL, StreamFailures
+from .watch_reads import CheckPermission, Summaries, SummarizeRange
 from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 
 _NEVER: Final = float("inf")
@@ -85,9 +83,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._cancelled: set[int] = set()
         """IDs that were canceled on the server, but whose events may still arrive."""
         self._progress = ProgressRequests(random)
-        self._moves = MoveBackoff(self._live)
         self._heartbeat = Heartbeat(
-            random, self._creations, self._progress, self._moves, self._actions
+            random, self._creations, self._progress, self._live, self._actions.append
         )
         self._history = HistoryCheck()
         self._silences = SilenceChecks()
@@ -157,10 +154,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         return self._settle(now)
 
     def permission_checked(
-        self, subject: object, error: Exception | None, now: float
+        self, watcher: Watcher, error: Exception | None, now: float
     ) -> Actions[WatchRequest]:
         """End a denied watch, or re-create it with a new token if its keys are readable."""
-        for watcher in [each for each in self._denied if each is subject]:
+        if watcher in self._denied:
             denial, stream = self._denied.pop(watcher)
             if isinstance(error, PermissionDenied):
                 self._end(watcher, denial)
@@ -192,27 +189,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._request_progress(now)
         return self._settle(now)
 
-    # Events of the heartbeat
-
-    def member_id_read(self, member_id: int, now: float) -> Actions[WatchRequest]:
-        self._heartbeat.member_responded(member_id, now)
-        return self._settle(now)
-
-    def extra_opened(self, number: int, now: float) -> Actions[WatchRequest]:
-        return [OnExtraStream(number, SendMessage(PING))]
-
-    def extra_received(
-        self, number: int, message: WatchResponse, now: float
-    ) -> Actions[WatchRequest]:
-        self._heartbeat.rival_responded(number, message.header, now)
-        return self._settle(now)
-
-    def on_extra_stream_end(
-        self, number: int, error: Exception | None, now: float
-    ) -> Actions[WatchRequest]:
-        self._heartbeat.rival_ended(number)
-        return self._settle(now)
-
     # StreamMachine hooks
 
     def _wanted(self) -> bool:
@@ -222,8 +198,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._opened += 1
         self._cancelled.clear()
         self._progress.reset()
-        self._moves.stream_opened(now)
-        self._heartbeat.start(self.view.check_seconds, now)
+        self._heartbeat.start(self.view, now)
         # A backlog of created responses makes etcd more likely to skip fragmentation
         self._creations.stream_opened(self.view.profile, may_pipeline=not self._failures.oversized)
         self._create_next(now)
@@ -242,7 +217,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._cancel_on_server(message.watch_id)
 
     def _on_loss(self, error: Exception | None, now: float) -> None:
-        self._heartbeat.stop()
+        self._heartbeat.stream_lost()
         orphans = self._creations.stream_lost()
         if was_not_processed(error, self._requests):
             for watcher in orphans:
@@ -269,51 +244,39 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _on_time(self, now: float) -> None:
         if self._outage_check_at <= now:
             self._end_outages(now)
-        if self._creations.deadline is not None and self._creations.deadline <= now:
+        if self._creations.deadline <= now:
             self._on_create_deadline(now)
-        if not self._creations:
-            self._moves.reset_if_caught_up()
-        if self._history.retry_at is not None and self._history.retry_at <= now:
-            self._history.retry_at = None
+        if self._history.retry_at <= now:
+            self._history.retry_at = _NEVER
             self._check_history()
         while step := self._silences.next_step(now):
             match step:
                 case SummarizeRange():
-                    self._do(step)
+                    self._do(replace(step, then=self.range_summarized))
                 case Step.RECREATE, watcher:
                     self._recreate(watcher, now)
                 case _, watcher:
                     self._end(watcher, stalled(watcher))
-        if self.phase is Phase.OPEN:
-            self._on_progress_timers(now)
+        self._on_progress_timers(now)
         if self._heartbeat.due_at <= now:
             self._on_heartbeat(now)
 
     def _on_create_deadline(self, now: float) -> None:
-        if (held_until := self._moves.held_until) > now:
-            self._creations.postpone_deadline(min(held_until, now + CREATE_TIMEOUT_SECONDS))
-            return
-        if not self.view.allows_stream(CREATE_TIMEOUT_SECONDS):
-            self._creations.postpone_deadline(now + RECHECK_SECONDS)
-            return
-        self._moves.record_move()
-        text = f"watch not created within {CREATE_TIMEOUT_SECONDS} s"
-        self._abandon_stream(self._unanswered(text, WATCH_WATCH), now)
+        """Leave a stream that creates no watch, unless the heartbeat is dealing with it."""
+        if self._heartbeat.is_waiting or not self._heartbeat.try_give_up(now):
+            self._creations.postpone_deadline(now)
+        else:
+            self._abandon_stream(f"watch not created within {CREATE_TIMEOUT_SECONDS} s", now)
 
     def _on_heartbeat(self, now: float) -> None:
-        watcher = next(iter(self._live.values()), None)
-        if watcher and self._creations.try_start_probe():  # it serves as the question
-            self._probe(watcher, now)
+        self._probe_if_unknown(now)  # it serves as the question
         if not self._wanted():
             self._heartbeat.rest(now)
-        elif rival := self._heartbeat.advance(self.view, watcher, now):
-            self._promote(rival, now)
-            self.last_error = self._unanswered("no response on the stream", WATCH_WATCH)
-            self._on_loss(self.last_error, now)
-            self._on_open(now)
-            if self._heartbeat.is_winner_etcd:  # so the first check can ask for progress
-                self._creations.record_profile(Profile.ETCD)
-            self._heartbeat.rest(now)  # the rival has just passed
+        elif self._heartbeat.advance(self.view, now):
+            self._abandon_stream("no response on the stream", now)
+
+    def _abandon_stream(self, reason: str, now: float) -> None:
+        self._reopen(CancelStream(unanswered=True), self._unanswered(reason, WATCH_WATCH), now)
 
     def _on_progress_timers(self, now: float) -> None:
         self._progress.start_refresh_if_due(now, has_watches=bool(self._live))
@@ -323,6 +286,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_idle(self) -> None:
         self._heartbeat.stop()
+        self._progress.reset()
         self._creations.stream_lost()  # a watch that waited for a ping has left its deadline
 
     def _on_close(self, error: Exception) -> None:
@@ -330,15 +294,16 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         for watcher in [*self._not_served(), *self._live.values(), *self._buffers.paused]:
             self._end(watcher, error)
 
-    def _next_time(self) -> float | None:
-        earliest = min(self._outage_check_at, self._heartbeat.due_at)
-        times = [self._creations.deadline, self._history.retry_at, self._silences.due_at]
-        if self.phase is Phase.OPEN:
-            times += self._progress.refresh_at, self._progress.overdue_at
-        for time in times:
-            if time is not None and time < earliest:
-                earliest = time
-        return None if earliest == _NEVER else earliest
+    def _next_time(self) -> float:
+        return min(
+            self._outage_check_at,
+            self._heartbeat.due_at,
+            self._creations.deadline,
+            self._history.retry_at,
+            self._silences.due_at,
+            self._progress.refresh_at,
+            self._progress.overdue_at,
+        )
 
     # Responses from the server
 
@@ -431,7 +396,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         elif isinstance(error, PermissionDenied):
             self._denied[watcher] = error, self._opened
             keys = watcher.request
-            self._do(CheckPermission(watcher, keys.key, keys.range_end))
+            report = partial(self.permission_checked, watcher)
+            self._do(CheckPermission(keys.key, keys.range_end, then=report))
         else:
             self._end(watcher, error)
 
@@ -472,6 +438,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _on_events(self, watcher: Watcher, response: WatchResponse, now: float) -> None:
         header, complete = response.header, not response.fragment
         events = watcher.visible(response.events)
+        if not complete:
+            self._creations.postpone_deadline(now)
         if self._creations.is_proxied and response.events:
             self._silences.heard(watcher, response.events[-1].kv.mod_revision, now)
         if complete and not response.events:
@@ -538,16 +506,20 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._enqueue(probe, now, is_new=True)
         self._end(probe, None)
 
+    def _probe_if_unknown(self, now: float) -> None:
+        if self._live and self._creations.try_start_probe():
+            self._probe(next(iter(self._live.values())), now)
+
     def _request_progress(self, now: float) -> None:
         if self._creations.profile in (None, Profile.GRPC_PROXY):
-            if self._live and self._progress.is_due and self._creations.try_start_probe():
-                self._probe(next(iter(self._live.values())), now)  # its response leads back here
+            if self._progress.is_due:
+                self._probe_if_unknown(now)  # its response leads back here
             return
         action = self._progress.next_action(self._opened, now)
         if isinstance(action, SendMessage):
             self._send(action.message)
         elif action is not None:
-            self._do(action)
+            self._do(replace(action, then=partial(self.version_read, action.stream)))
 
     def _unblock_progress(self, now: float) -> None:
         """Re-create the watches that keep an idle server from responding to progress requests.
@@ -597,7 +569,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _check_history(self) -> None:
         if read := self._history.try_start_read(self._creations.expected):
-            self._do(read)
+            self._do(replace(read, then=self.revision_read))
 
     # Internals
 

@@ -1,7 +1,7 @@
 """The asyncio driver of a shared stream. A task reads each open stream."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextvars import Context
 from functools import partial
 from typing import Any
@@ -70,21 +70,21 @@ class AsyncPump[Q, R](Pump[Q, R]):
         self._timer = None
         self._on_timer()
 
-    def _open(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
+    def _open(self, attempt: StreamAttempt) -> None:
         # The stream is shared, so it must not inherit the context of the request that opens it
         task = asyncio.get_running_loop().create_task(
-            self._serve(attempt, overdue), name=self._rpc.name, context=Context()
+            self._serve(attempt), name=self._rpc.name, context=Context()
         )
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     # The task of a stream
 
-    async def _serve(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
+    async def _serve(self, attempt: StreamAttempt) -> None:
         """Open a stream and read it until it ends. Runs in a dedicated task."""
         error: Exception | None
         try:
-            error = await self._open_and_read(attempt, overdue)
+            error = await self._open_and_read(attempt)
         except ClientClosed as closed:
             self.close(closed)
             error = closed
@@ -95,11 +95,9 @@ class AsyncPump[Q, R](Pump[Q, R]):
             raise
         self._pass_on(attempt, partial(self._on_stream_end, attempt, error))
 
-    async def _open_and_read(
-        self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]
-    ) -> EtcdError | None:
+    async def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
-        subchannel = await self._run(self._place(attempt, overdue))
+        subchannel = await self._run(self._place(attempt))
         failed: AttemptFailed | None = None
         try:
             attempt.attach(subchannel, attempt.move)

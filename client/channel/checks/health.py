@@ -16,7 +16,6 @@ from ....balancers.api import (
 from ....protos import errors as table
 from ....protos.etcdserverpb import StatusResponse
 from ....protos.rpc import Rpc
-from ....protos.rpcs import KV_TXN
 from ...error_handler.classification import UNREACHABLE_CODES
 from ...runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata
 from .requests import Requests, is_from_learner
@@ -155,18 +154,6 @@ def find_leader(requests: Requests) -> Flow[LeaderFound]:
     if status is not None:
         return LeaderFound(status.leader, status.raftTerm)
     return LeaderFound(denied=requests.is_status_denied())
-
-
-def find_member_id(requests: Requests) -> Flow[int]:
-    """Return the ID of the member that serves an empty transaction, or 0 if none does.
-
-    It needs neither a token nor a leader, but it waits while the member's store is locked.
-    """
-    try:
-        response = yield requests.send(KV_TXN)
-    except AttemptFailed:
-        return 0
-    return int(response.header.member_id)
 
 
 def find_version(requests: Requests) -> Flow[str | None]:

@@ -5,7 +5,7 @@ threads end when no watch or lease has used the stream for a while.
 """
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -16,7 +16,6 @@ from ...errors import ClientClosed, EtcdError, NotSent
 from ...interceptors.caller import Caller
 from ...process.interrupts import join, postponable
 from ...process.threads import ClientThread
-from ...runtime import uwsgi
 from ...runtime.callbacks import call_back
 from ...runtime.flow import AttemptFailed, Metadata
 from ...runtime.timers import Timers
@@ -79,11 +78,8 @@ class SyncPump[Q, R](Pump[Q, R]):
         with suppress(RuntimeError, MemoryError):  # a stream's thread then serves the timers
             self._timers.set(self._on_timer, moment)
 
-    def _open(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
-        uwsgi.check_threads()
-        thread = ClientThread(
-            lambda: self._serve(attempt, overdue), self._rpc.name, self._environment
-        )
+    def _open(self, attempt: StreamAttempt) -> None:
+        thread = ClientThread(lambda: self._serve(attempt), self._rpc.name, self._environment)
         # Pruned here, because a thread that removed itself could no longer be joined
         self._threads = [thread, *(each for each in self._threads if each.is_alive())]
         try:
@@ -95,11 +91,11 @@ class SyncPump[Q, R](Pump[Q, R]):
 
     # The thread of a stream
 
-    def _serve(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
+    def _serve(self, attempt: StreamAttempt) -> None:
         """Open a stream and read it to its end. Runs on a dedicated thread."""
         error: Exception | None
         try:
-            error = self._open_and_read(attempt, overdue)
+            error = self._open_and_read(attempt)
         except ClientClosed as closed:
             self.close(closed)
             error = closed
@@ -111,11 +107,9 @@ class SyncPump[Q, R](Pump[Q, R]):
         self._pass_on(attempt, partial(self._on_stream_end, attempt, error))
         self._timers.stand_in()
 
-    def _open_and_read(
-        self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]
-    ) -> EtcdError | None:
+    def _open_and_read(self, attempt: StreamAttempt) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
-        subchannel = self._run(self._place(attempt, overdue))
+        subchannel = self._run(self._place(attempt))
         failed: AttemptFailed | None = None
         try:
             attempt.attach(subchannel, attempt.move)

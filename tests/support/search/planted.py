@@ -348,8 +348,8 @@ BUGS = {
     "a_busy_stream_counts_as_hung": Bug(
         "recovery.slow_response",
         lambda plan, _: plan.slow_response_seconds and plan.policy == "health_aware",
-        returning("client.streams.heartbeat.Heartbeat.member_responded"),
-        returning("client.streams.move_backoff.MoveBackoff.record_move"),
+        returning("client.streams.heartbeat.Heartbeat._on_overtaken", value=True),
+        returning("client.streams.heartbeat.Heartbeat.try_give_up", value=True),
         seeds=MISLEADING_SEEDS,
     ),
     "namespace_setting_is_ignored": Bug(

@@ -103,7 +103,7 @@ def test_a_quiet_watch_survives_thread_exhaustion(direct, positions, monkeypatch
     refused, spawn = [], SyncRuntime.spawn
 
     def refuse_once(runtime, flow, then):
-        if flow.__name__ == "read_version" and not refused:
+        if flow.__qualname__ == "ReadVersion.run" and not refused:
             refused.append(flow)
             raise RuntimeError("can't start new thread")
         spawn(runtime, flow, then)

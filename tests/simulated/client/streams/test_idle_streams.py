@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.streams.stream import StreamMachine
+from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.client.transport.http2.async_driver import Http2Stream
 from tests.support.faults.kinds import PARTITION, PAUSE
 from tests.support.faults.simulated import (
@@ -61,9 +61,14 @@ class Route:
 
 @pytest.fixture
 def moves(monkeypatch):
-    """The streams that a rival has replaced."""
-    moved, promote = [], StreamMachine._promote
-    monkeypatch.setattr(StreamMachine, "_promote", lambda *a: moved.append(a[0]) or promote(*a))
+    """The streams that have moved, except away from a DNS name that was split into addresses."""
+    moved = []
+
+    def record(rpc, endpoint, reason):
+        if reason != "no longer an endpoint":
+            moved.append((rpc, endpoint, reason))
+
+    monkeypatch.setattr(events, "stream_moved", record)
     return moved
 
 
@@ -162,15 +167,11 @@ async def test_a_watch_that_starts_in_the_future_is_checked_too(cluster, connect
 
 
 @pytest.mark.sampled(cases=1)
-@pytest.mark.parametrize(
-    ("interval", "checks"), [(None, range(2, 9)), (1, range(48, 61)), (0, [0])]
-)
-async def test_only_an_explicit_interval_causes_frequent_quorum_checks(
-    cluster, connect, interval, checks
-):
+@pytest.mark.parametrize(("interval", "checks"), [(None, range(2, 9)), (1, range(2, 9)), (0, [0])])
+async def test_a_shorter_interval_causes_no_more_quorum_checks(cluster, connect, interval, checks):
     options = {} if interval is None else {"stream_check_interval": interval}
     route = Route(cluster)
-    client = connect(route.endpoint, balancer_options={"probe_interval": 300, **options})
+    client = connect(route.endpoint, balancer_options=options)
     async with client.watch("k"):
         await asyncio.sleep(PROMPT)
         route.requests.clear()

@@ -6,7 +6,8 @@ from contextlib import AsyncExitStack, suppress
 import pytest
 
 from etcd_pinwheel import Client, TimedOut, put
-from etcd_pinwheel.client.streams.move_backoff import BUSY_SECONDS
+from etcd_pinwheel.client.liveness.limits import TRIAL_SECONDS
+from etcd_pinwheel.client.streams.heartbeat import BUSY_SECONDS
 from etcd_pinwheel.client.streams.replay import MAX_REPLAY_EVENTS
 from etcd_pinwheel.server_stub.api.watch import _Stream
 from tests.support.client.slow_responses import SLOW_VALUE, slow_responses
@@ -125,7 +126,8 @@ async def test_a_member_that_hangs_while_it_is_busy_is_left_in_time(cluster, etc
             await watch.next_batch(30)
             member.resume()
     assert len(attempts) == 2
-    assert attempts[1].started - started < WATCH_FAILOVER[PAUSE]
+    # The checks of the busy member have spent the budget
+    assert attempts[1].started - started < WATCH_FAILOVER[PAUSE] + TRIAL_SECONDS
 
 
 async def test_failover_is_as_fast_after_a_response_as_before(cluster, connect, direct):

@@ -1,24 +1,21 @@
 """The reports of a stream's attempt to the balancer."""
 
-from collections.abc import Callable
-from random import Random
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from etcd_pinwheel.balancers.api import Failure, Health, Probed
-from etcd_pinwheel.balancers.health_aware import HealthAware, HealthAwareOptions
+from etcd_pinwheel.balancers.api import Failure
 from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, Flow
+from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM
 from etcd_pinwheel.client.streams.attempt import StreamAttempt
 from etcd_pinwheel.client.streams.stream import CancelStream
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.protos.rpcs import WATCH_WATCH
-from tests.support.client.harness import READ, answer_checks
+from tests.support.client.harness import READ
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 
@@ -44,18 +41,8 @@ class Attempt(StreamAttempt):
         return Failure.TIMED_OUT, TimeoutError()
 
 
-class Probing(Runtime):
-    """A runtime whose probes are answered by the test."""
-
-    probed: Callable[[Any], None]
-
-    def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        if not answer_checks(flow, then):
-            self.probed = then
-
-
-def connected_to(balancer: Any, runtime: Runtime | None = None) -> Channel:
-    channel = Channel(balancer, runtime or Runtime(), lambda: 0.0)
+def connected_to(balancer: Any) -> Channel:
+    channel = Channel(balancer, Runtime(), lambda: 0.0)
     channel.set_endpoints([Endpoint("a"), Endpoint("b")])
     for url in (A, B):
         channel.pool.subchannel_changed(channel.pool.current[url], ConnectivityState.READY, "")
@@ -100,24 +87,6 @@ def test_an_unanswered_stream_is_reported_as_timed_out(
     attempt.drop(CancelStream(unanswered=True))
     attempt.finish(None)
     assert balancer.paid == [(A, Failure.TIMED_OUT)]
-
-
-def test_moving_the_stream_of_a_hung_member_is_not_a_success() -> None:
-    """Its stream, unanswered for 1.3 seconds, moves when the probe fails."""
-    balancer = HealthAware(Random(1), HealthAwareOptions(stream_check_interval=0))
-    runtime = Probing()
-    channel = connected_to(balancer, runtime)
-    attempt = Attempt(channel)
-    url = attempt.subchannel.url
-    attempt.now = 1.3
-    channel.failed_over(attempt.subchannel, Failure.TIMED_OUT)
-    assert not attempt.moved
-    runtime.probed(Probed(url, Health(serving=False, answered=False, reason="no answer")))
-    assert attempt.moved
-    attempt.finish(None)
-    status = balancer.standings(1.3)[url]
-    assert status.latency_seconds is None
-    assert not status.eligible
 
 
 def test_the_failure_says_whether_the_stream_was_open() -> None:

@@ -8,8 +8,9 @@ import pytest
 
 from etcd_pinwheel.client.errors import HistoryLost
 from etcd_pinwheel.client.streams.history import RECHECK_SECONDS
-from etcd_pinwheel.client.streams.stream import OpenStream, ReadRevision
+from etcd_pinwheel.client.streams.stream import OpenStream
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from etcd_pinwheel.client.streams.watch_reads import ReadRevision
 from etcd_pinwheel.client.streams.watcher import Watcher, WatcherState
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue

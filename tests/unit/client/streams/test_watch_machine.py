@@ -22,8 +22,6 @@ from etcd_pinwheel.client.streams.stream import (
     Notify,
     OpenStream,
     Phase,
-    ReadRevision,
-    ReadVersion,
     SendMessage,
     SetTimer,
 )
@@ -33,6 +31,7 @@ from etcd_pinwheel.client.streams.watch_failures import (
     OVERSIZED_RESET_SECONDS,
 )
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from etcd_pinwheel.client.streams.watch_reads import ReadRevision, ReadVersion
 from etcd_pinwheel.client.streams.watcher import RawBatch, Watcher, WatcherState
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse

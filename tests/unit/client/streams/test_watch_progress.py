@@ -15,14 +15,9 @@ from etcd_pinwheel.client.streams.progress import (
     ProgressRequests,
     answers_in_order,
 )
-from etcd_pinwheel.client.streams.stream import (
-    OpenStream,
-    Phase,
-    ReadVersion,
-    SendMessage,
-    SetTimer,
-)
+from etcd_pinwheel.client.streams.stream import OpenStream, Phase, SendMessage, SetTimer
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from etcd_pinwheel.client.streams.watch_reads import ReadVersion
 from etcd_pinwheel.client.streams.watcher import Watcher, WatcherState
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue

@@ -16,15 +16,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import Bundle, RuleBasedStateMachine, initialize, invariant, rule
 
 from etcd_pinwheel.client.errors import Compacted
-from etcd_pinwheel.client.streams.stream import (
-    CancelStream,
-    OpenStream,
-    ReadRevision,
-    ReadVersion,
-    SendMessage,
-    SetTimer,
-)
+from etcd_pinwheel.client.streams.stream import CancelStream, OpenStream, SendMessage, SetTimer
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from etcd_pinwheel.client.streams.watch_reads import ReadRevision, ReadVersion
 from etcd_pinwheel.client.streams.watcher import RawBatch, Watcher, WatcherState
 from etcd_pinwheel.protos.etcdserverpb import (
     ResponseHeader,

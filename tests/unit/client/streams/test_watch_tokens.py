@@ -17,13 +17,13 @@ from etcd_pinwheel.client.errors import (
 )
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
-    CheckPermission,
     OpenStream,
     Phase,
     SendMessage,
     SetTimer,
 )
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from etcd_pinwheel.client.streams.watch_reads import CheckPermission
 from etcd_pinwheel.client.streams.watcher import Watcher, WatcherState
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code, Refusal
@@ -102,7 +102,7 @@ class Script:
         self.do(self.machine.on_timer(self.now))
 
     def report(self, tried: CheckPermission, why: EtcdError | None) -> list[Any]:
-        return self.do(self.machine.permission_checked(tried.subject, why, self.now))
+        return self.do(tried.then(why, self.now))
 
 
 @pytest.fixture
