@@ -9,7 +9,6 @@ from ..process.clock import monotonic
 from ..process.interrupts import join
 from ..process.jobs import Job
 from ..process.threads import ClientThread
-from . import uwsgi
 from .callbacks import report
 
 Work: TypeAlias = Callable[[], None]
@@ -22,7 +21,6 @@ class Background:
     """A thread that runs until it finishes, is stopped, or the client is closed."""
 
     def __init__(self, work: Work, running: OrderedSet[Background]) -> None:
-        uwsgi.check_threads()
         self._work = work
         self._running = running
         self._is_interrupted = False

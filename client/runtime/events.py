@@ -365,19 +365,6 @@ def local_copy_replaced(what: str, path: str, reason: str) -> None:
     _emit("warning", "local_copy_replaced", (what, path), what=what, path=path, reason=reason)
 
 
-def threads_stand_still() -> None:
-    """Warn that uWSGI suspends the client's background threads between requests.
-
-    If logging is not configured, Python writes the warning to stderr.
-    """
-    if _admit(("threads_stand_still",)) is not None:
-        text = (
-            "uWSGI runs threads only during requests, so leases, locks, registrations and watches "
-            "are lost between requests. Start it with --enable-threads"
-        )
-        reentrancy.defer_log(lambda: _log("warning", "threads_stand_still", reason=text))
-
-
 def settings_doubtful(what: str, reason: str) -> None:
     """Warn that settings were accepted but probably do not mean what their author intended.
 

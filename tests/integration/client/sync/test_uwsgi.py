@@ -1,4 +1,4 @@
-"""Running under uWSGI, which forks in C after import and may disable threads."""
+"""Running under uWSGI, which forks in C after import."""
 
 import os
 import re
@@ -8,13 +8,10 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 import pytest
 
 from etcd_pinwheel import Client
-from etcd_pinwheel.client.runtime.uwsgi import check_threads, runs_threads
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.client.web import answer_of
@@ -29,29 +26,6 @@ WAIT_SECONDS = 60.0
 pytestmark = [pytest.mark.usefixtures("own_transport"), pytest.mark.release_independent]
 
 
-@pytest.mark.parametrize(
-    ("options", "runs"),
-    [
-        ({"processes": b"4"}, False),
-        ({"enable-threads": True}, True),
-        ({b"enable-threads": b"true"}, True),
-        ({"enable-threads": b"false"}, False),
-        ({"threads": b"4"}, True),
-        ({"threads": [b"2", b"4"]}, True),
-        ({"gevent": b"100"}, True),
-    ],
-)
-def test_options_that_let_threads_run(options: dict[Any, Any], runs: bool) -> None:
-    assert runs_threads(options) == runs
-
-
-@pytest.mark.parametrize(("has_threads", "warnings"), [(0, 1), (1, 0)])
-def test_the_warning_depends_on_what_uwsgi_reports(has_threads, warnings, monkeypatch, logged):
-    monkeypatch.setitem(sys.modules, "uwsgi", SimpleNamespace(opt={}, has_threads=has_threads))
-    check_threads()
-    assert [line["event"] for line in logged] == ["threads_stand_still"] * warnings
-
-
 PAGES = """
 import os
 from etcd_pinwheel import Client
@@ -63,12 +37,6 @@ for number in range(16):
 def application(environ, start_response):
     start_response("200 OK", [])
     return [etcd.get("pages" + environ["PATH_INFO"]).value]
-"""
-
-HOLDS_A_LEASE = f"""
-from uwsgidecorators import postfork
-{PAGES}
-postfork(lambda: etcd.lease(ttl=60).open())
 """
 
 
@@ -112,29 +80,13 @@ def test_workers_get_their_own_responses(server: LocalMember, tmp_path: Path) ->
         assert list(answers) == [f"{number}" for number in range(16)]
 
 
-@pytest.mark.slow
-@pytest.mark.process
-def test_it_warns_only_if_threads_are_disabled(server: LocalMember, tmp_path: Path) -> None:
-    with serving(HOLDS_A_LEASE, server, tmp_path):
-        pass
-    log = (tmp_path / "log").read_text()
-    assert ("Start it with --enable-threads" in log) == ("threads support is disabled" in log)
-    with serving(HOLDS_A_LEASE, server, tmp_path, "--enable-threads"):
-        pass
-    assert "threads_stand_still" not in (tmp_path / "log").read_text()
-
-
 @pytest.mark.process
 def test_the_page_shows_how_to_register(server: LocalMember, tmp_path: Path) -> None:
-    ((program,), (options,)) = (
-        re.findall(rf"```{kind}\n(.*?)```", PAGE.read_text(), re.DOTALL)
-        for kind in ("python\n# uwsgi_app.py", "ini\n\\[uwsgi\\]")
-    )
-    given = [f"--{name}" for name in re.findall(r"^(\S*thread\S*) = true$", options, re.MULTILINE)]
+    (program,) = re.findall(r"```python\n# uwsgi_app.py\n(.*?)```", PAGE.read_text(), re.DOTALL)
     with Client([server.endpoint]) as client:
         client.put("color", "0")
         with (
-            serving(program, server, tmp_path, *given),
+            serving(program, server, tmp_path),
             client.services("billing") as instances,
         ):
             assert instances.wait_for(len, timeout=WAIT_SECONDS)

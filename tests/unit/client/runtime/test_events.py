@@ -93,7 +93,6 @@ ALWAYS_SHOWN = {
     "mirror_keys_stranded",
     "settings_doubtful",
     "settings_fallback",
-    "threads_stand_still",
     "unexpected_error",
 }
 
