@@ -338,7 +338,7 @@ def alarm_blocks(what: str, error: Exception) -> None:
     else:
         reason = "an etcd member is corrupt; waiting until the CORRUPT alarm is disarmed"
     if _own_throttle().is_new(("alarm", what, reason), monotonic(), ALARM_QUIET_SECONDS):
-        _warn("recipe_failing", what=what, reason=reason)
+        _report_always("warning", "recipe_failing", what=what, reason=reason)
 
 
 def leader_work_doubtful(election: str, reason: str) -> None:
@@ -347,7 +347,7 @@ def leader_work_doubtful(election: str, reason: str) -> None:
     Its author needs to see this, so Python writes it to stderr if logging is not configured.
     """
     if _admit(("leader_work_doubtful", election, reason)) is not None:
-        _warn("leader_work_doubtful", election=election, reason=reason)
+        _report_always("warning", "leader_work_doubtful", election=election, reason=reason)
 
 
 def leader_work_failed(election: str, error: BaseException) -> None:
@@ -404,14 +404,16 @@ def invalid_value(prefix: str, key: str, revision: int, error: str) -> None:
         fields: dict[str, Any] = {"key": key, "revision": revision, "error": error}
         if kept_back:
             fields["kept_back"] = kept_back
-        _warn("invalid_value", **fields)
+        _report_always("warning", "invalid_value", **fields)
     elif number == MAX_INVALID_KEYS + 1:
-        _warn("invalid_values_kept_back", prefix=prefix, seconds=THROTTLE_SECONDS)
+        _report_always(
+            "warning", "invalid_values_kept_back", prefix=prefix, seconds=THROTTLE_SECONDS
+        )
 
 
 def mirror_keys_stranded(prefix: str, keys: int | None, reason: str) -> None:
     """Warn of copied keys that will not expire. Without logging, Python writes this to stderr."""
-    _warn("mirror_keys_stranded", prefix=prefix, keys=keys, reason=reason)
+    _report_always("warning", "mirror_keys_stranded", prefix=prefix, keys=keys, reason=reason)
 
 
 def background_error(event: str, error: BaseException, **fields: str) -> None:
@@ -453,10 +455,10 @@ def _log_exception(event: str, error: BaseException, fields: dict[str, str]) -> 
             _standard_log.error(text, event, *fields.values(), error, exc_info=error, extra=extra)
 
 
-def _warn(event: str, **fields: Any) -> None:
-    """Log a warning that Python writes to stderr if logging is not configured."""
+def _report_always(level: str, event: str, **fields: Any) -> None:
+    """Log an event that Python writes to stderr if logging is not configured."""
     environment.current().record(event, fields)
-    reentrancy.defer_log(lambda: _log("warning", event, **fields))
+    reentrancy.defer_log(lambda: _log(level, event, **fields))
 
 
 def _emit(level: str, event: str, key: tuple[str, ...], **fields: Any) -> None:
