@@ -52,7 +52,7 @@ class Fleet:
     """The clients' setting, or None for their default."""
     seed: int = 1
     watches: bool = False
-    """Whether each client holds an idle watch, with ``stream_check_interval=1``."""
+    """Whether each client holds an idle watch, with ``probe_interval=1``."""
     capacity: testing.Capacity = field(default_factory=testing.Capacity)
     """The CPU of a member at normal speed."""
 
@@ -175,7 +175,7 @@ class Run:
         await asyncio.sleep(cluster.random.uniform(0.0, fleet.start_seconds))
         config = Config(
             balancer=self._policy,
-            balancer_options={"stream_check_interval": 1} if fleet.watches else {},
+            balancer_options={"probe_interval": 1} if fleet.watches else {},
             timeout=TIMEOUT_SECONDS,
             interceptors=[self._traffic],
         )

@@ -1,4 +1,4 @@
-"""The load of ``stream_check_interval=1``, in fleets whose clients hold an idle watch."""
+"""The load of ``probe_interval=1``, in fleets whose clients hold an idle watch."""
 
 from collections.abc import Sequence
 from dataclasses import replace
