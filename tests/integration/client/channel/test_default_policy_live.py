@@ -44,7 +44,7 @@ def test_only_the_corrupt_member_is_ejected(cluster: LocalCluster, connect: Conn
     """All members report the alarm, and one about space, which ejects no member."""
     faulted, other = follower(cluster), cluster.wait_for_leader()
     url = f"http://{faulted.endpoint}"
-    options = {"probe_interval": 0.05, "probe_timeout": SETTLED_SECONDS}  # slow is not unhealthy
+    options = {"probe_interval": 0.05}
     client = connected(connect, cluster, balancer_options=options)
     ids = {each: client.maintenance.status(each.endpoint).header.member_id for each in cluster}
     with grpc.insecure_channel(other.endpoint) as channel:

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.process
 
 ROW = re.compile(r'^grpc_server_handled_total\{grpc_code="(\w+)",grpc_method="(\w+)".* (\d+)', re.M)
 WARNING = re.compile("cannot find a user|invalid auth token|failed to parse a JWT")
-OPTIONS = {"probe_interval": 0.1, "probe_timeout": 10, "stream_check_interval": 1}
+OPTIONS = {"probe_interval": 0.1, "stream_check_interval": 1}
 FAST = {"balancer_options": OPTIONS, "timeout": 30}
 
 

@@ -102,7 +102,7 @@ def test_a_hedge_serves_a_read_whose_member_never_responds(stable, connect):
             timeout=WAIT_SECONDS,
             keepalive_time=None,
             balancer=replace(BUILT_IN["health_aware"], first_attempt_share=1.0),
-            balancer_options={"hedge_ratio": 1, "silence": WAIT_SECONDS},
+            balancer_options={"hedge_ratio": 1},
         )
         client.put("k", "v")
 

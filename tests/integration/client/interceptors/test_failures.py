@@ -91,7 +91,10 @@ def test_an_endpoint_without_a_server_raises_not_sent_with_the_cause(
         "chatterer": "http/2",
         "web": "http/2",
     }[who]
-    with connect([endpoint], timeout=1.0, connect_timeout=0.4 if who == "mute" else 30) as client:
+    # With health_aware, grpcio would name the cause only after waiting 20 s for the handshake
+    strict = {"balancer": "round_robin", "connect_timeout": 0.4}
+    settings = strict if who == "mute" else {"connect_timeout": 30}
+    with connect([endpoint], timeout=1.0, **settings) as client:
         wait_for_reason(client, expected)
         started = time.monotonic()
         with pytest.raises(NotSent) as caught:

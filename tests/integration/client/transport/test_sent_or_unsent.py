@@ -54,10 +54,10 @@ NOT_SENT = frozenset({Cause.NOT_SENT})
 BROKEN = frozenset({Cause.BROKEN})
 UNKNOWN = frozenset({Cause.BROKEN, Cause.UNKNOWN_ERROR, Cause.SERVER_CANCELLED})
 WAIT_SECONDS = 20.0
-AT_ONCE = {"connect_timeout": 0.4, "reconnect_backoff_max": 0.1}
-"""Settings for a connection that must fail."""
-PATIENT = {**AT_ONCE, "connect_timeout": 10.0}
+PATIENT = {"connect_timeout": 10.0, "reconnect_backoff_max": 0.1}
 """Settings for a connection that must succeed."""
+AT_ONCE = {**PATIENT, "connect_timeout": 0.4, "balancer": "round_robin"}
+"""Settings for a connection that must fail. health_aware would wait for the handshake."""
 TIME_TO_SEND = 4.0
 """A timeout that must expire, but only after the request was sent."""
 
@@ -136,7 +136,7 @@ def sent_once(
     endpoint: str,
     connect: Connect,
     timeout: float = WAIT_SECONDS,
-    settings: dict[str, float] = PATIENT,
+    settings: dict[str, Any] = PATIENT,
 ) -> AttemptError:
     error = send_once(connect([endpoint], **settings), endpoint, timeout)
     assert error is not None

@@ -5,7 +5,6 @@ import asyncio
 import pytest
 
 from etcd_pinwheel import ConnectionLost, Endpoint, HistoryLost, LossReason, NotSent, WrongCluster
-from etcd_pinwheel.balancers.health_aware.options import HANDSHAKE_SECONDS
 from tests.support.faults.simulated import PROMPT, RECONNECT, simulated, until, warm
 from tests.support.secured.simulated import ROOT, enable_auth
 
@@ -52,7 +51,7 @@ async def test_a_real_member_serves_without_waiting_for_silent_ones(cluster, con
     # A client dials a random majority first, starting with its own zone
     endpoints = [Endpoint(cluster.endpoints[0], zone="a"), *cluster.endpoints[1:]]
     await connect(endpoints, zone="a").put("k", "v", timeout=1)
-    await connect().put("k", "v", timeout=HANDSHAKE_SECONDS + 1)
+    await connect().put("k", "v", timeout=2)
 
 
 async def test_a_majority_ends_what_a_stray_has_granted(cluster, connect):

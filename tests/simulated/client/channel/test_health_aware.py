@@ -5,7 +5,6 @@ import asyncio
 import pytest
 
 from etcd_pinwheel import NotSent, StaleRead, TimedOut
-from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
 from tests.support.faults.kinds import KILL, SILENT_FAULTS
 from tests.support.faults.simulated import (
     PROMPT,
@@ -57,7 +56,7 @@ async def test_sequential_reads_survive_a_paused_follower(cluster, etcd):
     member = followers(cluster)[0]
     await warm(etcd)
     member.pause()
-    assert await reads_served(etcd, member, 12) <= HealthAwareOptions().eject_after
+    assert await reads_served(etcd, member, 12) <= 2
     member.resume()
     await until(lambda: reads_served(etcd, member, 1), 5)
     assert view_of(etcd, member).status.eligible
@@ -69,7 +68,7 @@ async def test_a_restarted_member_regains_its_share_of_reads(cluster, etcd):
     member.kill()
     assert await reads_served(etcd, member, 20) <= 1
     await member.start()
-    await asyncio.sleep(RECONNECT + HealthAwareOptions().slow_start)
+    await asyncio.sleep(RECONNECT + 1)
     assert 30 <= await reads_served(etcd, member, 150) <= 75
 
 

@@ -1,16 +1,13 @@
 """The work that a fleet with default settings adds while no member responds in time."""
 
 import asyncio
-import pickle
 from contextlib import asynccontextmanager, suppress
-from dataclasses import replace
 
 import pytest
 
-from etcd_pinwheel import Client, Config, EtcdError, NotSent, Unauthenticated
+from etcd_pinwheel import Client, EtcdError, NotSent, Unauthenticated
 from etcd_pinwheel.client.auth.login import RESPONSE_SECONDS
 from etcd_pinwheel.client.channel.checks import Checks
-from etcd_pinwheel.client.config import is_omitted
 from etcd_pinwheel.server_stub.simulation import load_balancer
 from etcd_pinwheel.testing import Capacity
 from tests.support.faults.kinds import PAUSE
@@ -229,10 +226,10 @@ def test_a_blocking_client_waits_for_its_login(etcd_cluster):
 
 @pytest.mark.parametrize(
     ("settings", "connections"),
-    [({}, 1), ({"connect_timeout": 3.0}, 5), ({"balancer": "round_robin"}, 5)],
+    [({}, 1), ({"connect_timeout": 3.0}, 1), ({"balancer": "round_robin"}, 5)],
     ids=["default", "explicit", "historical"],
 )
-async def test_only_the_default_waits_for_a_handshake(cluster, connect, settings, connections):
+async def test_only_health_aware_waits_for_a_handshake(cluster, connect, settings, connections):
     (member := followers(cluster)[0]).pause()
     before = member.received(cluster.app)
     etcd = await warm(connect(**settings))
@@ -247,14 +244,14 @@ async def test_only_the_default_waits_for_a_handshake(cluster, connect, settings
 @pytest.mark.parametrize(
     ("settings", "kept"),
     [
-        ({}, 2),
-        ({"keepalive_timeout": 5.0}, 0),
-        ({"keepalive_time": 10.0}, 0),
+        ({}, 3),
+        ({"keepalive_timeout": 5.0}, 3),
+        ({"keepalive_time": 10.0}, 3),
         ({"balancer": "round_robin"}, 0),
     ],
     ids=["default", "timeout", "time", "historical"],
 )
-async def test_only_the_default_keeps_connections_while_nobody_responds(
+async def test_only_health_aware_keeps_connections_while_nobody_responds(
     cluster, connect, settings, kept
 ):
     etcd = await warm(connect(**settings))
@@ -269,14 +266,6 @@ async def test_only_the_default_keeps_connections_while_nobody_responds(
     for member in cluster:
         member.resume()
     await calls
-
-
-def test_omitted_time_limits_stay_omitted_in_copies():
-    for config in (pickle.loads(pickle.dumps(Config())), replace(Config(), timeout=1)):
-        assert config == replace(Config(), timeout=config.timeout)
-        assert is_omitted(config, "connect_timeout")
-    explicit = pickle.loads(pickle.dumps(Config(connect_timeout=3.0)))
-    assert not is_omitted(explicit, "connect_timeout")
 
 
 @pytest.fixture

@@ -6,7 +6,6 @@ from functools import partial
 import pytest
 
 from etcd_pinwheel import CallError
-from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
 from tests.support.faults.kinds import CLOSING_FAULTS, SILENT_FAULTS
 from tests.support.faults.simulated import (
     PROMPT,
@@ -89,7 +88,7 @@ class TestSilentMember:
     async def test_health_aware_loses_no_write_after_the_ejection(self, cluster, connect, fault):
         probing = partial(connect, balancer_options={"probe_interval": 1})
         client, member = await inject_on_stream(fault, cluster, probing, "health_aware")
-        assert len(await failed_writes(client, member)) <= HealthAwareOptions().eject_after
+        assert len(await failed_writes(client, member)) <= 2
         await until(lambda: not view_of(client, member).status.eligible, 4)
         assert await failed_writes(client, member) == []
         assert pinned(cluster, client) is None
