@@ -16,8 +16,8 @@ from ..client.errors import PermissionDenied
 from ..client.operations.txn import Txn, get
 from ..client.results import KeyValue, RangeResult
 from ..client.streams import scan
-from ..client.streams.progress import answers_in_order
 from ..client.sync.client import Client
+from ..client.watch.progress import answers_in_order
 
 
 class Reader:

@@ -27,7 +27,7 @@ jobs:
           - os: windows-latest
             tests: >-
               tests/contract tests/platforms tests/unit/balancers tests/unit/client/error_handler
-              tests/unit/client/streams
+              tests/unit/client/lease tests/unit/client/streams tests/unit/client/watch
     env:
       PYTHONUTF8: "1"
       REQUIRE_TOOLS: "1"

@@ -9,7 +9,7 @@ from ...client.recipes.configuration.masking import mask
 from ...client.recipes.discovery.catalog import Catalog, Change, Registration
 from ...client.recipes.discovery.formats import FORMATS, format_of
 from ...client.recipes.discovery.instance import check_service
-from ...client.streams.watch import EventType
+from ...client.watch.watch import EventType
 from ..exits import BadArguments
 from ..flags import Verb
 from ..output import stderr

@@ -9,8 +9,8 @@ from typing import NamedTuple, TypeAlias
 
 from ...client.errors import ClaimLost
 from ...client.keys import text_of
+from ...client.lease.renewal import LossReason
 from ...client.platforms import exit_code_of
-from ...client.streams.renewal import LossReason
 from ...client.sync.lock import Leadership, Lock
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpcs import KV_RANGE

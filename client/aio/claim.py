@@ -37,6 +37,7 @@ from ..errors import (
     WaitTimedOut,
 )
 from ..keys import KeyLike, to_bytes
+from ..lease.renewal import LossReason
 from ..operations.compare import Compare, still_held
 from ..operations.lease import to_ttl
 from ..operations.txn import commit
@@ -44,12 +45,11 @@ from ..process.clock import monotonic
 from ..recipes.lock_queue import LockQueue, Position, Recheck
 from ..results import KeyValue
 from ..runtime.async_waiting import cleanup, postponable, running, shielded, sleep, undone_by
+from ..telemetry import losses
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
-from ..streams import watch_machine as _watch_machine  # noqa: F401
-from ..streams.renewal import LossReason
-from ..streams.watch import WatchFilter
-from ..telemetry import losses
+from ..watch import machine as _watch_machine  # noqa: F401
+from ..watch.watch import WatchFilter
 from .claim_key import ClaimKey
 from .hold import AsyncHold
 from .key_deletion import KeyDeletion

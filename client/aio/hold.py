@@ -16,11 +16,11 @@ from functools import partial
 from typing import Protocol
 
 from ..errors import ClientClosed
+from ..lease.release import RELEASE_SECONDS
+from ..lease.renewal import LossReason
 from ..operations.lease import revoke_until_known
 from ..process.clock import monotonic
 from ..runtime.async_waiting import Event, may_be_working, running
-from ..streams.release import RELEASE_SECONDS
-from ..streams.renewal import LossReason
 from .lease import AsyncLease, AsyncLeaseKeeper, keeper_of
 from .recipe_core import AsyncRecipeCore
 from .recipe_core.leases import release_late

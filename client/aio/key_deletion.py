@@ -6,12 +6,12 @@ from typing import Final
 
 from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed, Compacted
+from ..lease.release import retry_delay
 from ..operations.kv import range_
 from ..results import KeyValue
 from ..runtime.async_waiting import sleep
 from ..runtime.contexts import variables_of
-from ..streams.release import retry_delay
-from ..streams.watch import WatchFilter
+from ..watch.watch import WatchFilter
 from .recipe_core import AsyncRecipeCore
 from .recipe_core.watches import KeyWatch, watch_key
 

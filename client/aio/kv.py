@@ -11,12 +11,12 @@ from ..operations import txn as txn_flows
 from ..operations.kv import Order, SortBy
 from ..operations.txn import Txn
 from ..results import DeleteResult, KeyValue, PutResult, RangeResult, TxnResult
-from ..streams import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
+from ..watch import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
 from .bulk import AsyncBulk
 from .conditional import AsyncConditionalWrites
+lazy from ..lease.opening import lease
 lazy from ..streams import scan
-lazy from ..streams.lease import lease
-lazy from ..streams.watch import WatchFilter, watch
+lazy from ..watch.watch import WatchFilter, watch
 lazy from .lease import AsyncLease
 lazy from .watch import AsyncWatch
 

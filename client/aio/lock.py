@@ -8,13 +8,13 @@ from typing import Self
 from ..arguments import Duration, Ttl, flag, seconds
 from ..errors import ClaimLost, ClientClosed, InvalidArgument, WaitTimedOut
 from ..keys import KeyLike, to_bytes
+from ..lease.renewal import LossReason
 from ..operations.compare import Compare
 from ..operations.kv import range_
 from ..process.clock import clock_that_counts_sleep, monotonic
 from ..recipes.lock_queue import LockQueue, holder_value
 from ..results import KeyValue
 from ..runtime.async_waiting import Condition, postponable, running, shielded, undone_by
-from ..streams.renewal import LossReason
 from .claim import UNPROVEN_LOSSES, AsyncClaim, AsyncClaimLoss, acquire_timeout_error
 from .lease import AsyncLease, keeper_of
 from .recipe_core import AsyncRecipeCore

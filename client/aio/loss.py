@@ -6,10 +6,10 @@ from contextlib import suppress
 
 from ...base.ordered_set import OrderedSet
 from ..arguments import Duration, plain_function, wait_seconds
+from ..lease.renewal import LossReason
 from ..runtime.async_background import Background
 from ..runtime.async_waiting import Event, shielded
 from ..runtime.callbacks import call_all
-from ..streams.renewal import LossReason
 from ..telemetry.losses import LOSS_CAUSES
 
 

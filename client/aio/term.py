@@ -15,9 +15,9 @@ from typing import Self
 
 from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed
+from ..lease.renewal import LossReason
 from ..runtime.async_background import Background, Work
 from ..runtime.async_waiting import cleanup, run_until, running, shielded
-from ..streams.renewal import LossReason
 from .claim import hold_of
 from .lock import AsyncLeadership
 from .recipe_core import AsyncRecipeCore

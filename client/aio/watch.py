@@ -1,7 +1,7 @@
 """A watch that delivers every change to a key range exactly once and in order.
 
 A client multiplexes its watches on a shared stream. A sans-I/O state machine
-(streams/watch_machine.py) decides when to open the stream and resumes the watches after a
+(watch/machine.py) decides when to open the stream and resumes the watches after a
 disconnect. A pump (streams/pump.py) connects that machine to the network, and the
 :class:`.Watcher` buffers unread events.
 """
@@ -18,10 +18,10 @@ from ..arguments import Duration, wait_seconds
 from ..errors import InvalidArgument, WatchInterrupted
 from ..process.clock import monotonic
 from ..runtime.async_waiting import undone_by
-from ..streams.read_position import READ_AHEAD_EVENTS, ReadPosition
 from ..streams.stream import Actions
-from ..streams.watch import WatchBatch, WatchEvent, WatchOptions, wait_error
-from ..streams.watcher import RawBatch, WatcherState
+from ..watch.read_position import READ_AHEAD_EVENTS, ReadPosition
+from ..watch.watch import WatchBatch, WatchEvent, WatchOptions, wait_error
+from ..watch.watcher import RawBatch, WatcherState
 from .drivers.core import AsyncCore
 
 

@@ -4,7 +4,7 @@ A restore or a wipe discards writes that the client has seen. It may or may not 
 ID and lower the revision, so several detectors report a :class:`Change` here:
 
 - POSSIBLE: a keep-alive stream is new or its revision goes back (keep_alive.py), a watch ends with
-  HistoryLost (watch_machine.py), a member never responds to the token (token_check.py), or
+  HistoryLost (watch/machine.py), a member never responds to the token (token_check.py), or
   ``--etcd-isolate`` has reset the store (presence.py).
 - REWOUND: with monotonic reads, a linearizable read is below an earlier revision (tracker.py).
 - REPLACED: another cluster ID has won the vote (cluster_guard.py).

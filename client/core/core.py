@@ -22,10 +22,10 @@ from ..process.clock import monotonic
 from ..runtime.flow import REQUIRE_LEADER, Metadata
 from ..tokens import tokens_in
 from .shared_state import SharedState
-lazy from ..streams.keep_alive import KeepAliveMachine
+lazy from ..lease.keep_alive import KeepAliveMachine
 lazy from ..streams.pump import Pump
 lazy from ..streams.stream import SUSPECT_RESTORE, Phase, StreamMachine
-lazy from ..streams.watch_machine import WatchMachine
+lazy from ..watch.machine import WatchMachine
 lazy from .claim_checks import ClaimChecks
 
 _Pumps: TypeAlias = "WeakValueDictionary[Any, Any]"

@@ -4,8 +4,8 @@ from collections.abc import Callable
 from typing import Any
 
 from ..streams.stream import Actions
-from ..streams.watch import WatchOptions
-from ..streams.watcher import RawBatch, WatcherState
+from ..watch.watch import WatchOptions
+from ..watch.watcher import RawBatch, WatcherState
 from .core import ClientCore
 
 

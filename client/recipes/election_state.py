@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from ..results import KeyValue
-from ..streams.watch import EventType, WatchBatch
+from ..watch.watch import EventType, WatchBatch
 from .lock_queue import holder_among
 
 

@@ -6,7 +6,7 @@ from collections.abc import Container, Iterable
 from typing import Final
 
 from ..results import RangeResult
-from ..streams.watch import EventType, WatchBatch
+from ..watch.watch import EventType, WatchBatch
 from .job_keys import FreeJob, JobKeys, place_at
 
 MAX_DELAYED: Final = 64

@@ -22,12 +22,12 @@ from ..config_sources.source import Source
 from ..endpoints import Endpoint, EndpointLike, PathLike, active_isolation
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike
+from ..lease.release import RELEASE_SECONDS, closing_seconds
 from ..operations import kv, raw
 from ..process import forks
 from ..process.signals import close_on_signal
 from ..results import CompactResult
 from ..runtime.waiting import cleanup, closes, shielded, sleep
-from ..streams.release import RELEASE_SECONDS, closing_seconds
 from .drivers.core import SyncCore
 from .drivers.runtime import SyncRuntime
 from .namespace import Namespace, load_unary_recipes

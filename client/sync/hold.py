@@ -17,11 +17,11 @@ from functools import partial
 from typing import Protocol
 
 from ..errors import ClientClosed
+from ..lease.release import RELEASE_SECONDS
+from ..lease.renewal import LossReason
 from ..operations.lease import revoke_until_known
 from ..process.clock import monotonic
 from ..runtime.waiting import Event, may_be_working, running
-from ..streams.release import RELEASE_SECONDS
-from ..streams.renewal import LossReason
 from .lease import Lease, LeaseKeeper, keeper_of
 from .recipe_core import RecipeCore
 from .recipe_core.leases import release_late

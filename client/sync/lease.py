@@ -8,7 +8,7 @@
                        v
                    lost: the server reports it gone, or no renewal is acknowledged in time
 
-A state machine without I/O schedules the renewals (streams/keep_alive.py), and a pump connects it
+A state machine without I/O schedules the renewals (lease/keep_alive.py), and a pump connects it
 to the network (streams/pump.py). All leases of a client share one machine and one pump.
 
 Applications get the :class:`Lease`. Its state is in the :class:`LeaseKeeper`, which also
@@ -29,13 +29,13 @@ from ..channel.history import Change
 from ..core.service_base import ServiceBase
 from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseNotFound
 from ..keys import LeaseLike
+from ..lease.opening import Opening, keep_alive, renewed_ttl
+from ..lease.release import RELEASE_SECONDS
+from ..lease.renewal import LossReason, Renewal
 from ..operations import lease as flows
 from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
 from ..process.clock import clock_that_counts_sleep
 from ..runtime.waiting import Event, cleanup, postponable, shielded, undone_by
-from ..streams.lease import Opening, keep_alive, renewed_ttl
-from ..streams.release import RELEASE_SECONDS
-from ..streams.renewal import LossReason, Renewal
 from ..telemetry import losses
 from ..telemetry.observer import Observer
 

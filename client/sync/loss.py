@@ -7,10 +7,10 @@ from contextlib import suppress
 
 from ...base.ordered_set import OrderedSet
 from ..arguments import Duration, plain_function, wait_seconds
+from ..lease.renewal import LossReason
 from ..runtime.background import Background
 from ..runtime.callbacks import call_all
 from ..runtime.waiting import Event, shielded
-from ..streams.renewal import LossReason
 from ..telemetry.losses import LOSS_CAUSES
 
 

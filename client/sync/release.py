@@ -1,7 +1,7 @@
 # Generated from client/aio/release.py by client/regenerate.py: edit that file.
 """Release of leases and claims when the client closes, and retries of failed releases.
 
-See streams/release.py.
+See lease/release.py.
 """
 
 from collections import deque
@@ -11,10 +11,10 @@ from typing import Final, Protocol, TypeAlias
 
 from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed
+from ..lease.release import RELEASE_SECONDS, RETRY_SECONDS, Backlog, retry_delay
 from ..runtime import events
 from ..runtime.background import Work
 from ..runtime.waiting import Event, running, shielded, sleep
-from ..streams.release import RELEASE_SECONDS, RETRY_SECONDS, Backlog, retry_delay
 
 MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""

@@ -16,9 +16,9 @@ from typing import Self
 
 from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed
+from ..lease.renewal import LossReason
 from ..runtime.background import Background, Work
 from ..runtime.waiting import cleanup, run_until, running, shielded
-from ..streams.renewal import LossReason
 from .claim import hold_of
 from .lock import Leadership
 from .recipe_core import RecipeCore

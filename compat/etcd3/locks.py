@@ -12,10 +12,10 @@ from typing import Any, Self
 
 from ...base import environment
 from ...client.errors import ClaimLost
+from ...client.lease.renewal import LossReason
 from ...client.process.clock import monotonic
 from ...client.process.daemon import Timer
 from ...client.process.threads import wait_seconds
-from ...client.streams.renewal import LossReason
 from ...protos.etcdserverpb import LeaseKeepAliveResponse, WatchCreateRequest
 from .exceptions import RevisionCompactedError, WatchTimedOut
 from .leases import Lease

@@ -20,9 +20,9 @@ from ...client.errors import ClientClosed, Compacted, EtcdError, TimedOut, WaitT
 from ...client.process.clock import monotonic
 from ...client.process.daemon import Daemon
 from ...client.runtime.waiting import shielded
-from ...client.streams import watch as options
-from ...client.streams.watcher import RawBatch
 from ...client.sync import watch
+from ...client.watch import watch as options
+from ...client.watch.watcher import RawBatch
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from .calls import StubClient, call_with_timeouts, to_grpc_error
 from .events import Event, new_event

@@ -10,7 +10,7 @@ from typing import Final
 
 from ...client.errors import PermissionDenied
 from ...client.results import KeyValue
-from ...client.streams.watch import WatchEvent, WatchFilter
+from ...client.watch.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 
-from ...client.streams.watch import WatchEvent, WatchFilter
+from ...client.watch.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader

@@ -8,7 +8,7 @@ from typing import ClassVar, Final
 
 from ...client.aio.watch import AsyncWatch
 from ...client.errors import Compacted, WaitTimedOut
-from ...client.streams.watch import EventType, WatchBatch, WatchEvent, WatchFilter
+from ...client.watch.watch import EventType, WatchBatch, WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader

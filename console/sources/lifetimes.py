@@ -10,7 +10,7 @@ from ...client.keys import bytes_of, text_of
 from ...client.recipes.discovery.catalog import Registration, read_registration
 from ...client.recipes.discovery.formats import Format, format_of
 from ...client.results import KeyValue
-from ...client.streams.watch import EventType, WatchEvent
+from ...client.watch.watch import EventType, WatchEvent
 from ..names import folder_name
 from .versions import Version, Versions
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from time import time
 from typing import Final
 
-from ...client.streams.watch import EventType, WatchEvent
+from ...client.watch.watch import EventType, WatchEvent
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader

@@ -5,7 +5,7 @@ from typing import Final
 
 from ...client.recipes.configuration.release import Layer
 from ...client.recipes.discovery.layouts import OwnLayout
-from ...client.streams.watch import WatchEvent, WatchFilter
+from ...client.watch.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from .deletions import Deletions
 from .history_source import HistorySource

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from ...client.recipes.discovery.formats import format_of
-from ...client.streams.watch import WatchEvent
+from ...client.watch.watch import WatchEvent
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader

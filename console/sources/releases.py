@@ -10,7 +10,7 @@ from ...client.keys import prefix_end
 from ...client.recipes.configuration.canary_history import Outcome, Rollout, outcomes
 from ...client.recipes.configuration.release import Layer, Pointer, Release
 from ...client.results import KeyValue
-from ...client.streams.watch import EventType
+from ...client.watch.watch import EventType
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader

@@ -8,7 +8,7 @@ from typing import Final
 
 from ...client.keys import FROM_KEY
 from ...client.results import KeyValue
-from ...client.streams.watch import EventType, WatchEvent
+from ...client.watch.watch import EventType, WatchEvent
 from ..key_range import KeyRange
 
 KEPT_BYTES: Final = 4096

@@ -96,6 +96,7 @@ lazy from .client.errors import WrongEventLoop as WrongEventLoop
 lazy from .client.interceptors.api import Interceptor as Interceptor
 lazy from .client.interceptors.call import Call as Call
 lazy from .client.keys import prefix_end as prefix_end
+lazy from .client.lease.renewal import LossReason as LossReason
 lazy from .client.operations.auth import AuthStatus as AuthStatus
 lazy from .client.operations.auth import Permission as Permission
 lazy from .client.operations.compare import Compare as Compare
@@ -150,11 +151,6 @@ lazy from .client.results import PutResult as PutResult
 lazy from .client.results import RangeResult as RangeResult
 lazy from .client.results import SwapResult as SwapResult
 lazy from .client.results import TxnResult as TxnResult
-lazy from .client.streams.renewal import LossReason as LossReason
-lazy from .client.streams.watch import EventType as EventType
-lazy from .client.streams.watch import WatchBatch as WatchBatch
-lazy from .client.streams.watch import WatchEvent as WatchEvent
-lazy from .client.streams.watch import WatchFilter as WatchFilter
 lazy from .client.sync.client import Client as Client
 lazy from .client.sync.drivers.service_channel import ServiceChannel as ServiceChannel
 lazy from .client.sync.election import Election as Election
@@ -178,6 +174,10 @@ lazy from .client.sync.recipes.settings import LiveSettings as LiveSettings
 lazy from .client.sync.recipes.transaction import SharedCounter as SharedCounter
 lazy from .client.sync.recipes.transaction import Transaction as Transaction
 lazy from .client.sync.watch import Watch as Watch
+lazy from .client.watch.watch import EventType as EventType
+lazy from .client.watch.watch import WatchBatch as WatchBatch
+lazy from .client.watch.watch import WatchEvent as WatchEvent
+lazy from .client.watch.watch import WatchFilter as WatchFilter
 
 if not TYPE_CHECKING:  # type checkers take the public names from the imports
     __all__ = sorted({name for name in dir() if name[0].isalpha()} - {"TYPE_CHECKING", "base"})

@@ -13,10 +13,10 @@ from ...core.assembly import assemble
 from ...core.core import ClientCore
 from ...errors import ClientClosed, raise_as_misuse
 from ...interceptors.caller import Caller
+from ...lease.release import Backlog
 from ...process.clock import clock_that_counts_sleep
 from ...runtime.async_background import Background, Work, stop_all
 from ...runtime.flow import Flow, Metadata, Series
-from ...streams.release import Backlog
 from ..release import drain
 from .runtime import AsyncRuntime
 lazy from ...core.claim_checks import ClaimChecks

@@ -4,8 +4,8 @@ from collections.abc import Awaitable, Callable
 
 from ...core.claim_checks import HeldKey
 from ...core.service_base import whole_core
+from ...lease.opening import open_until_known
 from ...results import KeyValue
-from ...streams.lease import open_until_known
 from ..late_releases import AsyncLateReleases
 from ..lease import AsyncLease, AsyncLeases
 from . import AsyncRecipeCore

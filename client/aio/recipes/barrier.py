@@ -14,6 +14,7 @@ from ...errors import (
     WaitTimedOut,
 )
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
+from ...lease.renewal import LossReason
 from ...operations.compare import version
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
@@ -21,7 +22,6 @@ from ...process.clock import monotonic
 from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
 from ...runtime.async_waiting import cleanup, run_to_completion, running, shielded, undone_by
-from ...streams.renewal import LossReason
 from ..hold import AsyncHold
 from ..lease import AsyncLease
 from ..recipe_core import AsyncRecipeCore, kv_of

@@ -24,7 +24,7 @@ from ...recipes.lock_queue import MAX_WATCHES, Span, spans
 from ...results import RangeResult
 from ...runtime import events
 from ...runtime.async_waiting import sleep
-from ...streams.watch import EventType, WatchEvent, WatchFilter
+from ...watch.watch import EventType, WatchEvent, WatchFilter
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.watches import AsyncWatchGroup
 from ..watch import AsyncWatch

@@ -22,6 +22,7 @@ from ...errors import (
     Refused,
     RequestTooLarge,
 )
+from ...lease.renewal import LossReason
 from ...operations.lease import MAX_TTL_SECONDS, grant_until_known
 from ...operations.txn import Txn, commit_until_known
 from ...process.clock import monotonic
@@ -36,7 +37,6 @@ from ...recipes.job_rules import (
 from ...results import TxnResult
 from ...runtime import events
 from ...runtime.async_waiting import cleanup, shielded, sleep
-from ...streams.renewal import LossReason
 from ..hold import AsyncHold
 from ..lease import AsyncLease
 from ..recipe_core import AsyncRecipeCore, kv_of

@@ -1,8 +1,8 @@
 """The signal that tells a worker that it has lost its job."""
 
 from ...errors import _JobLost
+from ...lease.renewal import LossReason
 from ...results import KeyValue
-from ...streams.renewal import LossReason
 from ...telemetry import losses
 from ..lease import AsyncLease, AsyncLeaseLoss, keeper_of
 from ..recipe_core import AsyncRecipeCore

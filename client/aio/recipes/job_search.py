@@ -19,7 +19,7 @@ from ...recipes.job_overdue import Overdue
 from ...results import RangeResult, TxnResult
 from ...runtime import events
 from ...runtime.async_waiting import sleep
-from ...streams.watch import EventType
+from ...watch.watch import EventType
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.watches import watch_after
 

@@ -29,7 +29,7 @@ from ...results import KeyValue, RangeResult
 from ...runtime import events
 from ...runtime.async_background import Background
 from ...runtime.async_waiting import call, call_back, check_callback, shielded, undone_by
-from ...streams.watch import Resumption
+from ...watch.watch import Resumption
 from ..recipe_core import AsyncRecipeCore, kv_of
 from ..recipe_core.watches import watch_after
 from ..watch import AsyncRecipeWatch

@@ -45,7 +45,7 @@ from ...recipes.mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress, o
 from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep, undone_by
-from ...streams.watch import Resumption, WatchBatch
+from ...watch.watch import Resumption, WatchBatch
 from ..kv import AsyncKV
 from ..recipe_core import AsyncRecipeCore, core_of, kv_of
 from ..recipe_core.watches import watch_after

@@ -10,12 +10,12 @@ from ...endpoints import active_isolation
 from ...error_handler.retry_modes import is_outage
 from ...errors import ClientClosed, LeaseNotFound, PermissionDenied
 from ...keys import to_bytes
+from ...lease.release import RELEASE_SECONDS
 from ...operations.txn import Txn, get, put
 from ...process.clock import monotonic
 from ...results import KeyValue, RangeResult
 from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep
-from ...streams.release import RELEASE_SECONDS
 from ..key_deletion import KeyDeletion
 from ..lease import AsyncLease, keeper_of
 from ..recipe_core import AsyncRecipeCore, kv_of

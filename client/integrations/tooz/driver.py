@@ -18,8 +18,8 @@ from tooz.coordination import (
 
 from ....base.internals import require
 from ...errors import EtcdError
+from ...lease.release import RELEASE_SECONDS
 from ...results import KeyValue
-from ...streams.release import RELEASE_SECONDS
 from .errors import tooz_errors
 from .groups import Group, group_ids
 from .lock import PinwheelLock

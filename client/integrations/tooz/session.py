@@ -9,9 +9,9 @@ from typing import Final
 from tooz.coordination import GroupNotCreated, MemberAlreadyExist
 
 from ...errors import EtcdError, LeaseNotFound
+from ...lease.release import RELEASE_SECONDS
 from ...operations.compare import lease, version
 from ...operations.txn import delete, put
-from ...streams.release import RELEASE_SECONDS
 from ...sync.client import Client
 from .groups import Group
 from .options import Options

@@ -22,7 +22,7 @@ from dataclasses import replace
 
 from ...keys import text_of
 from ...results import KeyValue
-from ...streams.watch import EventType, WatchBatch
+from ...watch.watch import EventType, WatchBatch
 from ..mirroring.changes import Change
 from .instance import Instance
 from .layouts import Layout

@@ -6,7 +6,7 @@ from typing import Protocol
 
 from ...keys import text_of
 from ...results import KeyValue
-from ...streams.watch import EventType, WatchBatch
+from ...watch.watch import EventType, WatchBatch
 from .changes import Change, ChangeKind
 from .key_dict import KeyDict
 

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from ...operations.txn import Op, Txn, delete, put
 from ...results import KeyValue, RangeResult
-from ...streams.watch import EventType, WatchBatch
+from ...watch.watch import EventType, WatchBatch
 from .leased_keys import UNKNOWN_TTL, record_value, records_prefix
 from .progress import OWN_KEYS
 

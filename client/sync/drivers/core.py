@@ -18,13 +18,13 @@ from ...core.assembly import assemble
 from ...core.core import ClientCore
 from ...errors import EtcdError, InvalidArgument, raise_as_misuse
 from ...interceptors.caller import Caller
+from ...lease.release import RELEASE_SECONDS, Backlog
 from ...operations.lease import revoke
 from ...process import forks, reentrancy, shutdown
 from ...process.interrupts import current_shield, finalize, shielded, wait
 from ...runtime.background import Background, Work, stop_all
 from ...runtime.flow import Flow, Metadata, Series
 from ...runtime.timers import Timers
-from ...streams.release import RELEASE_SECONDS, Backlog
 from ..release import drain
 from .runtime import SyncRuntime
 from .transports import reusing_setups

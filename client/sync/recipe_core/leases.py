@@ -5,8 +5,8 @@ from collections.abc import Callable
 
 from ...core.claim_checks import HeldKey
 from ...core.service_base import whole_core
+from ...lease.opening import open_until_known
 from ...results import KeyValue
-from ...streams.lease import open_until_known
 from ..late_releases import LateReleases
 from ..lease import Lease, Leases
 from . import RecipeCore

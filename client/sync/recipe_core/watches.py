@@ -1,13 +1,13 @@
 # Generated from client/aio/recipe_core/watches.py by client/regenerate.py: edit that file.
-"""The watches of recipes. Most continue after a read; see :func:`.streams.watch.watch_after`."""
+"""The watches of recipes. Most continue after a read; see :func:`.watch.watch.watch_after`."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from ...core.key_watch import KeyWatch as KeyWatch
 from ...core.service_base import whole_core
-from ...streams import watch
-from ...streams.watch import WatchBatch, WatchFilter
+from ...watch import watch
+from ...watch.watch import WatchBatch, WatchFilter
 from ..watch import RecipeWatch, Watch
 from . import RecipeCore
 

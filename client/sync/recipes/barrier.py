@@ -15,6 +15,7 @@ from ...errors import (
     WaitTimedOut,
 )
 from ...keys import KeyLike, LeaseLike, text_of, to_bytes
+from ...lease.renewal import LossReason
 from ...operations.compare import version
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn, commit_until_known, put
@@ -22,7 +23,6 @@ from ...process.clock import monotonic
 from ...recipes.barrier_rounds import BarrierKeys
 from ...recipes.lock_queue import leave, prefix_of
 from ...runtime.waiting import cleanup, run_to_completion, running, shielded, undone_by
-from ...streams.renewal import LossReason
 from ..hold import Hold
 from ..lease import Lease
 from ..recipe_core import RecipeCore, kv_of

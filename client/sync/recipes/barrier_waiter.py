@@ -25,7 +25,7 @@ from ...recipes.lock_queue import MAX_WATCHES, Span, spans
 from ...results import RangeResult
 from ...runtime import events
 from ...runtime.waiting import sleep
-from ...streams.watch import EventType, WatchEvent, WatchFilter
+from ...watch.watch import EventType, WatchEvent, WatchFilter
 from ..recipe_core import RecipeCore, kv_of
 from ..recipe_core.watches import WatchGroup
 from ..watch import Watch

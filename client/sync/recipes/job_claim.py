@@ -23,6 +23,7 @@ from ...errors import (
     Refused,
     RequestTooLarge,
 )
+from ...lease.renewal import LossReason
 from ...operations.lease import MAX_TTL_SECONDS, grant_until_known
 from ...operations.txn import Txn, commit_until_known
 from ...process.clock import monotonic
@@ -37,7 +38,6 @@ from ...recipes.job_rules import (
 from ...results import TxnResult
 from ...runtime import events
 from ...runtime.waiting import cleanup, shielded, sleep
-from ...streams.renewal import LossReason
 from ..hold import Hold
 from ..lease import Lease
 from ..recipe_core import RecipeCore, kv_of

@@ -20,7 +20,7 @@ from ...recipes.job_overdue import Overdue
 from ...results import RangeResult, TxnResult
 from ...runtime import events
 from ...runtime.waiting import sleep
-from ...streams.watch import EventType
+from ...watch.watch import EventType
 from ..recipe_core import RecipeCore, kv_of
 from ..recipe_core.watches import watch_after
 

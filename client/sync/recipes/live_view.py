@@ -30,7 +30,7 @@ from ...results import KeyValue, RangeResult
 from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.waiting import call, call_back, check_callback, shielded, undone_by
-from ...streams.watch import Resumption
+from ...watch.watch import Resumption
 from ..recipe_core import RecipeCore, kv_of
 from ..recipe_core.watches import watch_after
 from ..watch import RecipeWatch

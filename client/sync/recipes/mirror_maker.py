@@ -46,7 +46,7 @@ from ...recipes.mirroring.progress import OWN_KEYS, UNCOUNTED, MirrorProgress, o
 from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
 from ...runtime.waiting import shielded, sleep, undone_by
-from ...streams.watch import Resumption, WatchBatch
+from ...watch.watch import Resumption, WatchBatch
 from ..kv import KV
 from ..recipe_core import RecipeCore, core_of, kv_of
 from ..recipe_core.watches import watch_after

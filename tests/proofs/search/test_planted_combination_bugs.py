@@ -9,7 +9,7 @@ from etcd_pinwheel.client.auth.token_check import TokenChecks
 from etcd_pinwheel.client.error_handler import classification
 from etcd_pinwheel.client.error_handler.size_limits import Oversized
 from etcd_pinwheel.client.operations.compare import Compare
-from etcd_pinwheel.client.streams.watch_creations import Creations
+from etcd_pinwheel.client.watch.creations import Creations
 from tests.support.search.plan import App, Plan, PlannedFault
 from tests.support.search.properties import check
 from tests.support.search.runner import run

@@ -6,7 +6,7 @@ import pytest
 
 from etcd_pinwheel import WaitTimedOut
 from etcd_pinwheel.client.aio.recipes import mirror_copy
-from etcd_pinwheel.client.streams import progress
+from etcd_pinwheel.client.watch import progress
 from tests.support.client.read_costs import ReadCosts
 from tests.support.faults.simulated import PROMPT, outage, simulated
 

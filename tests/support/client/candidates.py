@@ -10,8 +10,8 @@ from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.lock import AsyncLeadership
 from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
 from etcd_pinwheel.client.errors import ConnectionLost, EtcdError
+from etcd_pinwheel.client.lease import opening as flows
 from etcd_pinwheel.client.recipes.lock_queue import LockQueue
-from etcd_pinwheel.client.streams import lease as flows
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantRequest, LeaseKeepAliveResponse
 from tests.support.virtual_time import fresh_loop, run_next_timer

@@ -9,8 +9,8 @@ from google.protobuf.message import Message
 from etcd_pinwheel import AsyncJob, AsyncJobQueue, ConnectionLost
 from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
+from etcd_pinwheel.client.lease.opening import open_until_known
 from etcd_pinwheel.client.recipes.job_keys import JobKeys
-from etcd_pinwheel.client.streams.lease import open_until_known
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
     LeaseRevokeRequest,

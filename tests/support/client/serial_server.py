@@ -7,8 +7,8 @@ from random import Random
 from typing import Any
 
 from etcd_pinwheel.client.errors import PermissionDenied
-from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine
-from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
+from etcd_pinwheel.client.lease.keep_alive import KeepAliveMachine
+from etcd_pinwheel.client.lease.renewal import LossReason, Renewal
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
     OnExtraStream,

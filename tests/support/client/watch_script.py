@@ -6,18 +6,18 @@ from math import inf
 from random import Random
 
 from etcd_pinwheel.client.server_profile import Profile
-from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS
 from etcd_pinwheel.client.streams.stream import CancelStream, OpenStream, SendMessage, SetTimer
-from etcd_pinwheel.client.streams.watch_creations import Creations
-from etcd_pinwheel.client.streams.watch_machine import WatchMachine
-from etcd_pinwheel.client.streams.watch_reads import (
+from etcd_pinwheel.client.watch.creations import Creations
+from etcd_pinwheel.client.watch.machine import WatchMachine
+from etcd_pinwheel.client.watch.private_range import BATCH_REVISIONS
+from etcd_pinwheel.client.watch.reads import (
     RangeSummary,
     ReadRevision,
     ReadVersion,
     Summaries,
     SummarizeRange,
 )
-from etcd_pinwheel.client.streams.watcher import Watcher
+from etcd_pinwheel.client.watch.watcher import Watcher
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 

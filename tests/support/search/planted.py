@@ -244,7 +244,7 @@ BUGS = {
     "lease_is_trusted_for_two_ttls": Bug(
         "safety.lease",
         all_of(uses("leased_key"), suffers("black_hole", "pause_clients", on_all=True)),
-        wrapping("client.streams.renewal.Renewal.record_response", with_two_ttls),
+        wrapping("client.lease.renewal.Renewal.record_response", with_two_ttls),
     ),
     "key_ttl_is_ignored": Bug(
         "safety.ttl", uses("key_ttl"), forcing("AsyncNamespace.put", ttl=None)
@@ -252,7 +252,7 @@ BUGS = {
     "renewals_are_not_counted": Bug(
         "liveness.lease",
         all_of(uses("lease"), balances),
-        wrapping("client.streams.renewal.Renewal.record_response", with_the_old_deadline),
+        wrapping("client.lease.renewal.Renewal.record_response", with_the_old_deadline),
     ),
     "lock_admits_two": Bug(
         "safety.lock",
@@ -348,8 +348,8 @@ BUGS = {
     "a_busy_stream_counts_as_hung": Bug(
         "recovery.slow_response",
         lambda plan, _: plan.slow_response_seconds and plan.policy == "health_aware",
-        returning("client.streams.heartbeat.Heartbeat._on_overtaken", value=True),
-        returning("client.streams.heartbeat.Heartbeat.try_give_up", value=True),
+        returning("client.watch.heartbeat.Heartbeat._on_overtaken", value=True),
+        returning("client.watch.heartbeat.Heartbeat.try_give_up", value=True),
         seeds=MISLEADING_SEEDS,
     ),
     "namespace_setting_is_ignored": Bug(

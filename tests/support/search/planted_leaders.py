@@ -6,7 +6,7 @@ from functools import partial
 
 from etcd_pinwheel import NoSpace
 from etcd_pinwheel.client.error_handler.retry_modes import is_temporary
-from etcd_pinwheel.client.streams.renewal import LossReason
+from etcd_pinwheel.client.lease.renewal import LossReason
 
 from .planting import (
     LEADER_SEEDS,

@@ -4,7 +4,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from unittest import mock
 
-from etcd_pinwheel.client.streams import watcher
+from etcd_pinwheel.client.watch import watcher
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code, Refusal, Refused
 from etcd_pinwheel.server_stub import api

@@ -7,7 +7,7 @@ import pytest
 from etcd_pinwheel import KeyValue
 from etcd_pinwheel.client.recipes.discovery.instance import Instance
 from etcd_pinwheel.client.recipes.discovery.layouts import KratosLayout, OwnLayout
-from etcd_pinwheel.client.streams.watch import EventType, WatchEvent
+from etcd_pinwheel.client.watch.watch import EventType, WatchEvent
 from etcd_pinwheel.console.screens.services.labels import columns
 from etcd_pinwheel.console.screens.services.lanes import timeline
 from etcd_pinwheel.console.screens.services.rows import gone, rows

@@ -5,7 +5,7 @@ from itertools import permutations
 import pytest
 
 from etcd_pinwheel.client.results import KeyValue
-from etcd_pinwheel.client.streams.watch import EventType, WatchEvent
+from etcd_pinwheel.client.watch.watch import EventType, WatchEvent
 from etcd_pinwheel.console.key_range import KeyRange
 from etcd_pinwheel.console.sources.versions import KEPT_BYTES, Version, Versions
 

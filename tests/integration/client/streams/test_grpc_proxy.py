@@ -13,8 +13,8 @@ from etcd_pinwheel import (
     TimedOut,
     WatchInterrupted,
 )
-from etcd_pinwheel.client.streams import silence
-from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS
+from etcd_pinwheel.client.watch import silence
+from etcd_pinwheel.client.watch.private_range import BATCH_REVISIONS
 from etcd_pinwheel.server_stub.local import FaultProxy
 from tests.support.client.grpc_proxy import grpc_proxy
 from tests.support.real_etcds import since

@@ -5,7 +5,7 @@ from contextlib import ExitStack
 import pytest
 
 from etcd_pinwheel import Client, PermissionDenied
-from etcd_pinwheel.client.streams.watch_creations import FIRST_ASSIGNED_ID, MAX_IN_FLIGHT
+from etcd_pinwheel.client.watch.creations import FIRST_ASSIGNED_ID, MAX_IN_FLIGHT
 from etcd_pinwheel.server_stub.local import FaultProxy
 from tests.support.client.grpc_proxy import grpc_proxy
 from tests.support.secured.etcds import ALICE, secured

@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from etcd_pinwheel.client.streams import watch_buffers
+from etcd_pinwheel.client.watch import buffers
 from etcd_pinwheel.compat import etcd3
 from tests.support.waiting import eventually
 
@@ -30,7 +30,7 @@ def test_a_watch_pauses_at_its_byte_limit_and_loses_nothing(etcd, direct):
 
 
 def test_a_blocked_compat_callback_pauses_its_watch(server, direct, monkeypatch):
-    monkeypatch.setattr(watch_buffers.Buffers, "limit_for", lambda *_: 2 * SIZE)
+    monkeypatch.setattr(buffers.Buffers, "limit_for", lambda *_: 2 * SIZE)
     unblocked, received = threading.Event(), queue.SimpleQueue()
 
     def callback(response):

@@ -6,10 +6,10 @@ import shutil
 import pytest
 
 from etcd_pinwheel import Client, Compacted, HistoryLost, WaitTimedOut
-from etcd_pinwheel.client.streams import progress
-from etcd_pinwheel.client.streams.watch_machine import WatchMachine
-from etcd_pinwheel.client.streams.watcher import Watcher
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
+from etcd_pinwheel.client.watch import progress
+from etcd_pinwheel.client.watch.machine import WatchMachine
+from etcd_pinwheel.client.watch.watcher import Watcher
 from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.real_etcds import release, since

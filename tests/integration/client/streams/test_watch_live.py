@@ -25,8 +25,8 @@ from etcd_pinwheel import (
     put,
 )
 from etcd_pinwheel.client.runtime.timers import Timers
-from etcd_pinwheel.client.streams.progress import answers_in_order
 from etcd_pinwheel.client.sync.drivers.pump import SyncPump
+from etcd_pinwheel.client.watch.progress import answers_in_order
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.real_etcds import CURRENT, ETCD, progress_interval_flag
 from tests.support.waiting import eventually

@@ -19,7 +19,7 @@ from etcd_pinwheel import (
     TimedOut,
 )
 from etcd_pinwheel.client.runtime.flow import AttemptFailed
-from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from etcd_pinwheel.client.watch.machine import WatchMachine
 from etcd_pinwheel.protos.errors import NO_LEADER
 from tests.support.faults.simulated import (
     PROMPT,

@@ -7,8 +7,8 @@ import pytest
 
 from etcd_pinwheel import Client, TimedOut, put
 from etcd_pinwheel.client.liveness.limits import TRIAL_SECONDS
-from etcd_pinwheel.client.streams.heartbeat import BUSY_SECONDS
-from etcd_pinwheel.client.streams.replay import MAX_REPLAY_EVENTS
+from etcd_pinwheel.client.watch.heartbeat import BUSY_SECONDS
+from etcd_pinwheel.client.watch.replay import MAX_REPLAY_EVENTS
 from etcd_pinwheel.server_stub.api.watch import _Stream
 from tests.support.client.slow_responses import SLOW_VALUE, slow_responses
 from tests.support.faults.kinds import PAUSE

@@ -6,7 +6,7 @@ import pytest
 
 from etcd_pinwheel import WaitTimedOut
 from etcd_pinwheel.client.runtime.flow import Sleep
-from etcd_pinwheel.client.streams.silence import SILENCE_SECONDS
+from etcd_pinwheel.client.watch.silence import SILENCE_SECONDS
 from etcd_pinwheel.protos.rpcs import KV_RANGE
 from tests.support.client.interceptors import interceptor
 from tests.support.faults.simulated import simulated, until

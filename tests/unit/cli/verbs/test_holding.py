@@ -8,7 +8,7 @@ from etcd_pinwheel import ClaimLost
 from etcd_pinwheel.cli.exits import Failure
 from etcd_pinwheel.cli.verbs import holding
 from etcd_pinwheel.cli.verbs.holding import Outcome, hold
-from etcd_pinwheel.client.streams.renewal import LossReason
+from etcd_pinwheel.client.lease.renewal import LossReason
 
 
 class Lock:

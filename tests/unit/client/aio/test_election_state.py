@@ -22,7 +22,7 @@ from etcd_pinwheel.client.aio.recipe_core import AsyncRecipeCore
 from etcd_pinwheel.client.errors import EtcdError
 from etcd_pinwheel.client.recipes.election_state import ElectionState
 from etcd_pinwheel.client.results import KeyValue
-from etcd_pinwheel.client.streams.watch import EventType, WatchBatch, WatchEvent
+from etcd_pinwheel.client.watch.watch import EventType, WatchBatch, WatchEvent
 from etcd_pinwheel.protos.errors import Code
 from tests.support.client.candidates import JOB, QUEUE
 from tests.support.client.fake_store import Store

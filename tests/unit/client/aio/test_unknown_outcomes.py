@@ -15,11 +15,11 @@ from etcd_pinwheel import (
     RequestTooLarge,
 )
 from etcd_pinwheel.client.interceptors.caller import Caller
+from etcd_pinwheel.client.lease.opening import open_until_known
 from etcd_pinwheel.client.operations import lease
 from etcd_pinwheel.client.operations.txn import commit_until_known
 from etcd_pinwheel.client.recipes.lock_queue import LockQueue, change, leave
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow
-from etcd_pinwheel.client.streams.lease import open_until_known
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code, Refusal
 from tests.support.client.harness import A, B, C, ClientHarness

@@ -9,9 +9,9 @@ import pytest
 
 from etcd_pinwheel import AsyncClient, Client, Config, TimedOut
 from etcd_pinwheel.client.endpoints import Endpoint
+from etcd_pinwheel.client.lease.renewal import Renewal
 from etcd_pinwheel.client.operations import maintenance
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
-from etcd_pinwheel.client.streams.renewal import Renewal
 from etcd_pinwheel.client.sync.claim import ClaimLoss
 from etcd_pinwheel.client.sync.lease import LeaseLoss
 from etcd_pinwheel.client.transport.grpcio.channels import channel_setup

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client
+from etcd_pinwheel.client.lease import opening as lease
+from etcd_pinwheel.client.lease.renewal import Renewal
 from etcd_pinwheel.client.process.clock import clock_that_counts_sleep, sleep_aware_clock
-from etcd_pinwheel.client.streams import lease
-from etcd_pinwheel.client.streams.renewal import Renewal
 from etcd_pinwheel.client.sync.drivers.core import SyncCore
 from etcd_pinwheel.client.sync.lease import LeaseLoss
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse

@@ -14,9 +14,9 @@ from etcd_pinwheel.base.environment import REAL
 from etcd_pinwheel.client.aio.claim import AsyncClaimLoss
 from etcd_pinwheel.client.aio.drivers.pump import AsyncPump
 from etcd_pinwheel.client.aio.lease import AsyncLeaseLoss
+from etcd_pinwheel.client.lease.keep_alive import KeepAliveMachine
+from etcd_pinwheel.client.lease.renewal import LossReason, Renewal
 from etcd_pinwheel.client.runtime.timers import Timers
-from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine
-from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
 from etcd_pinwheel.client.sync.claim import ClaimLoss
 from etcd_pinwheel.client.sync.drivers.pump import SyncPump
 from etcd_pinwheel.client.sync.lease import LeaseLoss

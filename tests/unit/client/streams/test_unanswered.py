@@ -16,12 +16,12 @@ from etcd_pinwheel.client.errors import (
     TimedOut,
     Unauthenticated,
 )
+from etcd_pinwheel.client.lease.keep_alive import KeepAliveMachine
+from etcd_pinwheel.client.lease.renewal import LossReason, Renewal
 from etcd_pinwheel.client.runtime.flow import CLOSED_UNDER_STREAM
-from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine
-from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
 from etcd_pinwheel.client.streams.stream import StreamMachine
-from etcd_pinwheel.client.streams.watch_machine import WatchMachine
-from etcd_pinwheel.client.streams.watcher import Watcher
+from etcd_pinwheel.client.watch.machine import WatchMachine
+from etcd_pinwheel.client.watch.watcher import Watcher
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.rpcs import LEASE_LEASE_KEEP_ALIVE

@@ -8,7 +8,7 @@ from etcd_pinwheel import AsyncWatch, WaitTimedOut
 from etcd_pinwheel.client.aio.recipes.live_view import CHECK_INTERVAL_SECONDS
 from etcd_pinwheel.client.recipes.mirroring import slices
 from etcd_pinwheel.client.runtime.flow import Sleep
-from etcd_pinwheel.client.streams import progress
+from etcd_pinwheel.client.watch import progress
 from tests.support.client.interceptors import interceptor
 from tests.support.client.read_costs import ReadCosts
 from tests.support.faults.simulated import PROMPT, RECONNECT, outage, simulated, until

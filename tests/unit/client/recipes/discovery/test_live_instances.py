@@ -8,7 +8,7 @@ from etcd_pinwheel import KeyValue
 from etcd_pinwheel.client.recipes.discovery.instance import Instance
 from etcd_pinwheel.client.recipes.discovery.layouts import GoZeroLayout, OwnLayout
 from etcd_pinwheel.client.recipes.discovery.live_instances import LiveInstances
-from etcd_pinwheel.client.streams.watch import EventType, WatchBatch, WatchEvent
+from etcd_pinwheel.client.watch.watch import EventType, WatchBatch, WatchEvent
 
 LAYOUT = OwnLayout()
 GRACE = 30.0

@@ -30,8 +30,8 @@ from etcd_pinwheel.client.recipes.mirroring.lag import LagMeter, Question
 from etcd_pinwheel.client.recipes.mirroring.progress import UNCOUNTED, overlapping, progress_key
 from etcd_pinwheel.client.recipes.mirroring.takeover import Destination, Source, rejection_reason
 from etcd_pinwheel.client.results import RangeResult
-from etcd_pinwheel.client.streams.watch import EventType, WatchBatch, WatchEvent
 from etcd_pinwheel.client.sync.recipes.mirror_copy import last_change
+from etcd_pinwheel.client.watch.watch import EventType, WatchBatch, WatchEvent
 from etcd_pinwheel.protos import etcdserverpb as pb
 from tests.support.effort import scaled
 

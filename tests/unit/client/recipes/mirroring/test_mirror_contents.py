@@ -13,7 +13,7 @@ from etcd_pinwheel import InvalidArgument, KeyValue
 from etcd_pinwheel.client.recipes.mirroring.changes import Change, PendingChanges
 from etcd_pinwheel.client.recipes.mirroring.contents import MirroredKeys
 from etcd_pinwheel.client.recipes.mirroring.decoding import decoder
-from etcd_pinwheel.client.streams.watch import EventType, WatchBatch, WatchEvent
+from etcd_pinwheel.client.watch.watch import EventType, WatchBatch, WatchEvent
 
 
 def kv(key: str, value: str, revision: int) -> KeyValue:

@@ -3,13 +3,13 @@
 import pytest
 
 from etcd_pinwheel.client.errors import Compacted, PermissionDenied
-from etcd_pinwheel.client.streams.progress import (
+from etcd_pinwheel.client.watch.creations import MAX_PROBES
+from etcd_pinwheel.client.watch.progress import (
     MAX_VERSION_READS,
     PROGRESS_RETRY_SECONDS,
     REFRESH_SECONDS,
 )
-from etcd_pinwheel.client.streams.watch_creations import MAX_PROBES
-from etcd_pinwheel.client.streams.watcher import WatcherState
+from etcd_pinwheel.client.watch.watcher import WatcherState
 from tests.support.client.watch_script import WatchScript
 
 SHORTEST, LONGEST = REFRESH_SECONDS

@@ -3,8 +3,8 @@
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.client.streams.read_position import ReadPosition
-from etcd_pinwheel.client.streams.watch import WatchOptions
+from etcd_pinwheel.client.watch.read_position import ReadPosition
+from etcd_pinwheel.client.watch.watch import WatchOptions
 from etcd_pinwheel.protos.etcdserverpb import WatchCreateRequest, WatchResponse
 
 OPTIONS = WatchOptions(WatchCreateRequest(key=b"k", start_revision=1), True, 100, None, 5.0)

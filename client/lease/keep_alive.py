@@ -1,6 +1,6 @@
 """The state machine that renews leases on shared streams and detects lease loss.
 
-It performs no I/O. See stream.py.
+It performs no I/O. See streams/stream.py.
 
 Rule 1: deadlines. A lease is due after a third of its TTL. The client tracks a local deadline: the
 send time of the last *acknowledged* renewal plus the TTL in its response. The server counts from
@@ -45,9 +45,7 @@ from ..auth.session import READ_INTERVAL_SECONDS
 from ..error_handler.advice import explain_denial
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import PermissionDenied, Unauthenticated
-from .renewal import Backlog, LossReason, Renewal
-from .renewal_streams import WINDOW_SECONDS, RenewalStream, Request
-from .stream import (
+from ..streams.stream import (
     SUSPECT_RESTORE,
     Actions,
     CancelStream,
@@ -60,6 +58,8 @@ from .stream import (
     SendMessage,
     StreamMachine,
 )
+from .renewal import Backlog, LossReason, Renewal
+from .renewal_stream import WINDOW_SECONDS, RenewalStream, Request
 
 _NEVER: Final = float("inf")
 RIVAL_SHARE: Final = 0.25

@@ -22,9 +22,9 @@ from etcd_pinwheel.client.streams.stream import (
     SendMessage,
     SetTimer,
 )
-from etcd_pinwheel.client.streams.watch_machine import WatchMachine
-from etcd_pinwheel.client.streams.watch_reads import CheckPermission
-from etcd_pinwheel.client.streams.watcher import Watcher, WatcherState
+from etcd_pinwheel.client.watch.machine import WatchMachine
+from etcd_pinwheel.client.watch.reads import CheckPermission
+from etcd_pinwheel.client.watch.watcher import Watcher, WatcherState
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code, Refusal
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse

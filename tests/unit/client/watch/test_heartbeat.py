@@ -4,9 +4,9 @@ from math import inf
 
 import pytest
 
-from etcd_pinwheel.client.streams.heartbeat import BUSY_SECONDS, JITTER, PING, RESPONSE_SECONDS
-from etcd_pinwheel.client.streams.progress import REFRESH_SECONDS
 from etcd_pinwheel.client.streams.stream import Doubt, ReportLatency, StreamView
+from etcd_pinwheel.client.watch.heartbeat import BUSY_SECONDS, JITTER, PING, RESPONSE_SECONDS
+from etcd_pinwheel.client.watch.progress import REFRESH_SECONDS
 from tests.support.client.watch_script import MEMBER_ID, WatchScript
 
 INTERVAL = 2.0

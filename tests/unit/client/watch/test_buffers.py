@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcd_pinwheel.client.streams import watch_buffers
-from etcd_pinwheel.client.streams.watcher import LARGE_EVENT_BYTES, WatcherState
+from etcd_pinwheel.client.watch import buffers
+from etcd_pinwheel.client.watch.watcher import LARGE_EVENT_BYTES, WatcherState
 from etcd_pinwheel.protos.etcdserverpb import WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 from tests.support.client.watch_script import WatchScript
@@ -14,7 +14,7 @@ STREAM_BYTES = 40_000
 
 @pytest.fixture
 def script(monkeypatch):
-    monkeypatch.setattr(watch_buffers, "STREAM_BUFFER_BYTES", STREAM_BYTES)
+    monkeypatch.setattr(buffers, "STREAM_BUFFER_BYTES", STREAM_BYTES)
     return WatchScript()
 
 

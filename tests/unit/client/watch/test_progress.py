@@ -10,15 +10,15 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.client.errors import ClientClosed
-from etcd_pinwheel.client.streams.progress import (
+from etcd_pinwheel.client.streams.stream import OpenStream, Phase, SendMessage, SetTimer
+from etcd_pinwheel.client.watch.machine import WatchMachine
+from etcd_pinwheel.client.watch.progress import (
     PROGRESS_RETRY_SECONDS,
     ProgressRequests,
     answers_in_order,
 )
-from etcd_pinwheel.client.streams.stream import OpenStream, Phase, SendMessage, SetTimer
-from etcd_pinwheel.client.streams.watch_machine import WatchMachine
-from etcd_pinwheel.client.streams.watch_reads import ReadVersion
-from etcd_pinwheel.client.streams.watcher import Watcher, WatcherState
+from etcd_pinwheel.client.watch.reads import ReadVersion
+from etcd_pinwheel.client.watch.watcher import Watcher, WatcherState
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 from tests.support.client.watch_script import without_probes

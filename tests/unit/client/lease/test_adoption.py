@@ -2,8 +2,8 @@
 
 import pytest
 
+from etcd_pinwheel.client.lease import opening as lease
 from etcd_pinwheel.client.runtime.flow import AttemptFailed
-from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.protos.errors import NO_LEADER
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse
 from tests.support.client.harness import A, ClientHarness

@@ -1,8 +1,8 @@
 """The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
-See watcher.py for the rules that prevent gaps, watch_creations.py for the pipelining of create
-requests, watch_buffers.py for slow consumers, heartbeat.py for silent streams, private_range.py and
-silence.py for grpc-proxy, and stream.py for the stream's lifecycle.
+See watcher.py for the rules that prevent gaps, creations.py for the pipelining of create requests,
+buffers.py for slow consumers, heartbeat.py for silent streams, private_range.py and silence.py for
+grpc-proxy, and streams/stream.py for the stream's lifecycle.
 
 A stream keeps the token that it was opened with, but tokens expire. A watch that is rejected for an
 expired token is created on a new stream with a new token. etcd 3.5 reports an expired token as
@@ -25,12 +25,7 @@ from ..error_handler.advice import explain_denial, explain_missing_user
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import CallError, ConfigError, HistoryLost, PermissionDenied, Unauthenticated
 from ..server_profile import Profile
-from .heartbeat import Heartbeat
-from .history import HistoryCheck
-from .private_range import NONCE_BYTES
-from .progress import ProgressRequests
-from .silence import SilenceChecks, Step
-from .stream import (
+from ..streams.stream import (
     SUSPECT_RESTORE,
     Actions,
     CancelStream,
@@ -39,9 +34,9 @@ from .stream import (
     SendMessage,
     StreamMachine,
 )
-from .watch_buffers import Buffers
-from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations, probe_for
-from .watch_errors import (
+from .buffers import Buffers
+from .creations import CREATE_TIMEOUT_SECONDS, Creations, probe_for
+from .errors import (
     cancellation_error,
     history_diverged,
     history_lost,
@@ -49,8 +44,13 @@ from .watch_errors import (
     is_other_cluster,
     stalled,
 )
-from .watch_failures import FATAL, StreamFailures
-from .watch_reads import CheckPermission, Summaries, SummarizeRange
+from .failures import FATAL, StreamFailures
+from .heartbeat import Heartbeat
+from .history import HistoryCheck
+from .private_range import NONCE_BYTES
+from .progress import ProgressRequests
+from .reads import CheckPermission, Summaries, SummarizeRange
+from .silence import SilenceChecks, Step
 from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 
 _NEVER: Final = float("inf")

@@ -25,14 +25,14 @@ from etcd_pinwheel.client.streams.stream import (
     SendMessage,
     SetTimer,
 )
-from etcd_pinwheel.client.streams.watch_creations import CREATE_TIMEOUT_SECONDS
-from etcd_pinwheel.client.streams.watch_failures import (
+from etcd_pinwheel.client.watch.creations import CREATE_TIMEOUT_SECONDS
+from etcd_pinwheel.client.watch.failures import (
     MAX_OVERSIZED_RETRIES,
     OVERSIZED_RESET_SECONDS,
 )
-from etcd_pinwheel.client.streams.watch_machine import WatchMachine
-from etcd_pinwheel.client.streams.watch_reads import ReadRevision, ReadVersion
-from etcd_pinwheel.client.streams.watcher import RawBatch, Watcher, WatcherState
+from etcd_pinwheel.client.watch.machine import WatchMachine
+from etcd_pinwheel.client.watch.reads import ReadRevision, ReadVersion
+from etcd_pinwheel.client.watch.watcher import RawBatch, Watcher, WatcherState
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue

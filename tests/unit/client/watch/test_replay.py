@@ -3,9 +3,9 @@
 import pytest
 
 from etcd_pinwheel.client.errors import HistoryLost
-from etcd_pinwheel.client.streams.progress import REFRESH_SECONDS
-from etcd_pinwheel.client.streams.replay import MAX_REPLAY_REVISIONS
-from etcd_pinwheel.client.streams.watcher import WatcherState
+from etcd_pinwheel.client.watch.progress import REFRESH_SECONDS
+from etcd_pinwheel.client.watch.replay import MAX_REPLAY_REVISIONS
+from etcd_pinwheel.client.watch.watcher import WatcherState
 from etcd_pinwheel.protos.mvccpb import Event
 from tests.support.client.watch_script import WatchScript
 

@@ -3,9 +3,9 @@
 import pytest
 
 from etcd_pinwheel.client.server_profile import Profile
-from etcd_pinwheel.client.streams.heartbeat import PING, VALID_PING
 from etcd_pinwheel.client.streams.stream import StreamView
-from etcd_pinwheel.client.streams.watcher import SETTLE_SECONDS
+from etcd_pinwheel.client.watch.heartbeat import PING, VALID_PING
+from etcd_pinwheel.client.watch.watcher import SETTLE_SECONDS
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchResponse
 from tests.support.client.watch_script import Member, WatchScript
 

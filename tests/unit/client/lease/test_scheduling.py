@@ -6,8 +6,8 @@ from random import Random
 import pytest
 
 from etcd_pinwheel.client.errors import ClientClosed, Unauthenticated
-from etcd_pinwheel.client.streams.keep_alive import MAX_STREAMS
-from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
+from etcd_pinwheel.client.lease.keep_alive import MAX_STREAMS
+from etcd_pinwheel.client.lease.renewal import LossReason, Renewal
 from etcd_pinwheel.protos.errors import AUTH_FAILED, INVALID_AUTH_TOKEN
 from tests.support.client.serial_server import Simulation
 

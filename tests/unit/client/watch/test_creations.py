@@ -3,8 +3,8 @@
 import pytest
 
 from etcd_pinwheel.client.errors import PermissionDenied, ReplyTooLarge
-from etcd_pinwheel.client.streams.watch_creations import CREATE_TIMEOUT_SECONDS, MAX_IN_FLIGHT
-from etcd_pinwheel.client.streams.watcher import WatcherState
+from etcd_pinwheel.client.watch.creations import CREATE_TIMEOUT_SECONDS, MAX_IN_FLIGHT
+from etcd_pinwheel.client.watch.watcher import WatcherState
 from etcd_pinwheel.protos.errors import Code
 from tests.support.client.watch_script import WatchScript
 

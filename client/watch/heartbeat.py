@@ -29,10 +29,10 @@ from typing import Final
 
 from ...protos.etcdserverpb import WatchCreateRequest, WatchRequest, WatchResponse
 from ..server_profile import Profile
+from ..streams.stream import Action, Doubt, ReportLatency, SendMessage, StreamView
+from .creations import Creations
 from .progress import ProgressRequests
-from .stream import Action, Doubt, ReportLatency, SendMessage, StreamView
-from .watch_creations import Creations
-from .watch_reads import ReadRevision
+from .reads import ReadRevision
 from .watcher import NO_ID, Watcher
 
 PING: Final = WatchRequest(

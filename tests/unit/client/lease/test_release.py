@@ -6,7 +6,7 @@ from etcd_pinwheel import (
     Client,
     NotSent,
 )
-from etcd_pinwheel.client.streams.release import RELEASE_SECONDS, RETRY_SECONDS, Backlog
+from etcd_pinwheel.client.lease.release import RELEASE_SECONDS, RETRY_SECONDS, Backlog
 from etcd_pinwheel.client.sync.release import ReleaseAll
 from etcd_pinwheel.protos.errors import Code
 

@@ -10,8 +10,8 @@ from ..errors import EtcdError, NotSent, PermissionDenied
 from ..interceptors.caller import Caller
 from ..runtime import events
 from ..runtime.flow import CallBlocking, Flow
-from .pump import application_failure
-from .stream import Read
+from ..streams.pump import application_failure
+from ..streams.stream import Read
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,7 @@
 import pytest
 
 from etcd_pinwheel import Compacted, HistoryLost, WatchInterrupted
-from etcd_pinwheel.client.streams.silence import SILENCE_SECONDS
+from etcd_pinwheel.client.watch.silence import SILENCE_SECONDS
 from etcd_pinwheel.protos.mvccpb import Event
 from tests.support.client.watch_script import WatchScript
 

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import PermissionDenied
-from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS, NONCE_BYTES, private_range
+from etcd_pinwheel.client.watch.private_range import BATCH_REVISIONS, NONCE_BYTES, private_range
 from tests.support.client.watch_script import WatchScript
 
 BACKLOG = 2 * BATCH_REVISIONS + 500

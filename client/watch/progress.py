@@ -25,8 +25,8 @@ from random import Random
 from typing import Final, NamedTuple
 
 from ...protos.etcdserverpb import WatchProgressRequest, WatchRequest
-from .stream import SendMessage
-from .watch_reads import ReadVersion
+from ..streams.stream import SendMessage
+from .reads import ReadVersion
 from .watcher import Watcher, WatcherState
 
 PROGRESS_RETRY_SECONDS: Final = 0.5

@@ -13,7 +13,7 @@ from typing import Final
 
 from ...protos.etcdserverpb import ResponseHeader
 from ..server_profile import Profile
-from .watch_reads import ReadRevision
+from .reads import ReadRevision
 from .watcher import Watcher
 
 RECHECK_SECONDS: Final = 1.0

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.client.errors import HistoryLost
-from etcd_pinwheel.client.streams.history import RECHECK_SECONDS
 from etcd_pinwheel.client.streams.stream import OpenStream
-from etcd_pinwheel.client.streams.watch_machine import WatchMachine
-from etcd_pinwheel.client.streams.watch_reads import ReadRevision
-from etcd_pinwheel.client.streams.watcher import Watcher, WatcherState
+from etcd_pinwheel.client.watch.history import RECHECK_SECONDS
+from etcd_pinwheel.client.watch.machine import WatchMachine
+from etcd_pinwheel.client.watch.reads import ReadRevision
+from etcd_pinwheel.client.watch.watcher import Watcher, WatcherState
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 from tests.support.client.watch_script import without_probes

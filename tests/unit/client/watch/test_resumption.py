@@ -17,9 +17,9 @@ from hypothesis.stateful import Bundle, RuleBasedStateMachine, initialize, invar
 
 from etcd_pinwheel.client.errors import Compacted
 from etcd_pinwheel.client.streams.stream import CancelStream, OpenStream, SendMessage, SetTimer
-from etcd_pinwheel.client.streams.watch_machine import WatchMachine
-from etcd_pinwheel.client.streams.watch_reads import ReadRevision, ReadVersion
-from etcd_pinwheel.client.streams.watcher import RawBatch, Watcher, WatcherState
+from etcd_pinwheel.client.watch.machine import WatchMachine
+from etcd_pinwheel.client.watch.reads import ReadRevision, ReadVersion
+from etcd_pinwheel.client.watch.watcher import RawBatch, Watcher, WatcherState
 from etcd_pinwheel.protos.etcdserverpb import (
     ResponseHeader,
     WatchCreateRequest,

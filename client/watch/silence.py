@@ -17,7 +17,7 @@ from enum import Enum, auto
 from math import inf
 from typing import Final
 
-from .watch_reads import RangeSummary, Summaries, SummarizeRange
+from .reads import RangeSummary, Summaries, SummarizeRange
 from .watcher import Watcher, WatcherState
 
 SILENCE_SECONDS: Final = 10.0

@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel.client.errors import ClientClosed, PermissionDenied
-from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine
-from etcd_pinwheel.client.streams.renewal import LossReason, Renewal
+from etcd_pinwheel.client.lease.keep_alive import KeepAliveMachine
+from etcd_pinwheel.client.lease.renewal import LossReason, Renewal
 from etcd_pinwheel.client.streams.stream import (
     SUSPECT_RESTORE,
     CancelStream,
