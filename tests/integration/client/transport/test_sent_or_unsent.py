@@ -56,8 +56,8 @@ UNKNOWN = frozenset({Cause.BROKEN, Cause.UNKNOWN_ERROR, Cause.SERVER_CANCELLED})
 WAIT_SECONDS = 20.0
 PATIENT = {"connect_timeout": 10.0, "reconnect_backoff_max": 0.1}
 """Settings for a connection that must succeed."""
-AT_ONCE = {**PATIENT, "connect_timeout": 0.4, "balancer": "round_robin"}
-"""Settings for a connection that must fail. health_aware would wait for the handshake."""
+AT_ONCE = {**PATIENT, "connect_timeout": 0.4}
+"""Settings for a connection that must fail."""
 TIME_TO_SEND = 4.0
 """A timeout that must expire, but only after the request was sent."""
 
@@ -149,7 +149,8 @@ def sent_once(
 @pytest.mark.parametrize("case", UNREACHED)
 def test_a_failed_connection_means_not_sent(case: str, serve: Any, connect: Connect) -> None:
     server = serve(UNREACHED[case])
-    assert sent_once(server.endpoint, connect, settings=AT_ONCE).cause is Cause.NOT_SENT
+    settings = {**AT_ONCE, "balancer": "round_robin"}  # health_aware would wait for the handshake
+    assert sent_once(server.endpoint, connect, settings=settings).cause is Cause.NOT_SENT
     assert not server.received
 
 
