@@ -353,8 +353,6 @@ class Pool:
             is_too_late = subchannel.state in (State.ABANDONED, State.CLOSED)
         if is_too_late and on_drain:
             on_drain()
-        if can_move:  # its connection may need routine checks now
-            self._dispatcher.run()
         return registration
 
     def _unregister(self, registration: StreamRegistration) -> None:

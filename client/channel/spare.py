@@ -20,6 +20,7 @@ from random import Random
 from typing import Final
 
 from ...balancers.api import Identity
+from ..liveness.budget import Budget
 from ..liveness.limits import (
     CHECK_SECONDS,
     OVERDUE_SECONDS,
@@ -52,6 +53,7 @@ class Spare:
         guard: ClusterGuard,
         monitor: Monitor[Subchannel],
         signal: Signal,
+        budget: Budget,
         random: Random,
     ) -> None:
         self._pool = pool
@@ -60,6 +62,7 @@ class Spare:
         self._guard = guard
         self._monitor = monitor
         self._signal = signal
+        self._budget = budget
         self._jitter = random.uniform(1.0, 1.0 + JITTER)
         self._spare: Subchannel | None = None
         self._dialed_at = inf
@@ -145,7 +148,8 @@ class Spare:
         if may_reach_more and not self._signal.is_slow:
             due_at = self._dialed_at + self._delay(STALL_SECONDS)
         else:
-            due_at = max(self._dialed_at, self._signal.responded_at) + self._delay(TRIAL_SECONDS)
+            seconds = PATIENCE_SECONDS + 1 if self._budget.has_saved(5) else TRIAL_SECONDS
+            due_at = max(self._dialed_at, self._signal.responded_at) + self._delay(seconds)
         last_chance_at = self._monitor.lease_deadline - PATIENCE_SECONDS
         if self._dialed_at < last_chance_at or not self._dials:
             due_at = min(due_at, last_chance_at)

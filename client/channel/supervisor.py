@@ -39,7 +39,7 @@ class Supervisor:
         self._changes = changes
         random = environment.new_random()
         self.monitor = Monitor(self, settings, signal, budget, random)
-        self._spare = Spare(pool, dispatcher, checks, guard, self.monitor, signal, random)
+        self._spare = Spare(pool, dispatcher, checks, guard, self.monitor, signal, budget, random)
         self._change = ""
         """The cause of an ejection or a return that has not been logged yet."""
 

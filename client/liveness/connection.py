@@ -30,8 +30,9 @@ class Liveness:
         """Whether its one check is in flight."""
         self.check_at = -inf
         """The earliest time for another check, after one that has failed."""
-        self.probe_at = self.stream_check_at = inf
-        """When the next routine probe and check are due."""
+        self.round_at = inf
+        """When the next routine round is due."""
+        self.rounds = 0
         self.unfit: Health | None = None
         """The finding that it is a learner, corrupt or not serving. Only a probe can lift that."""
         self.trust()

@@ -17,8 +17,8 @@ check is in flight that can release them.
 Rule 5: recovery. A request in flight is the check. An overtaken connection that owes no response
 gets a real one, and it returns as soon as it responds.
 
-Rule 6: routine. A rare probe finds corrupt members and promoted learners, and keeps idle
-connections open. A connection with streams also gets checks, which find a lagging member.
+Rule 6: routine. An unused connection gets a check every other round, which keeps it open. If it has
+streams, it gets one every round, which finds a lagging member. A rare probe finds a corrupt one.
 """
 
 from collections.abc import Sequence
@@ -41,6 +41,7 @@ from .signal import Signal
 
 JITTER: Final = 0.2
 """The fraction by which a routine interval is extended at random, which spreads a fleet's work."""
+ROUNDS_PER_PROBE: Final = 6
 _QUORUM: Final = Consistency.QUORUM
 
 
@@ -104,8 +105,7 @@ class Monitor[C: Connection]:
         """Start watching a connection."""
         state = connection.liveness
         state.latency.add(round_trip, now)
-        state.probe_at = now + 2 * self._routine_interval()
-        state.stream_check_at = now + self._routine_interval()
+        state.round_at = now + self._routine_interval()
         if is_learner:
             self._record_finding(state, Health(serving=True, learner=True), now)
             state.check_at = now + PATIENCE_SECONDS
@@ -303,21 +303,16 @@ class Monitor[C: Connection]:
 
     def _advance_routine(self, connection: C, now: float) -> float:
         state, settings = connection.liveness, self._settings
-        if state.is_checking:
-            return state.suspect_at
-        if now >= state.probe_at:
-            state.probe_at = now + 2 * self._routine_interval()
-            if not self._signal.is_slow:
+        if now >= state.round_at and not state.is_checking:
+            state.round_at, state.rounds = now + self._routine_interval(), state.rounds + 1
+            is_host = connection.has_movable_streams and settings.stream_check_interval
+            is_unused = now >= state.passed_at + settings.probe_interval
+            if state.rounds % ROUNDS_PER_PROBE == 0:
                 state.is_checking = True
                 self._driver.check(connection, is_probe=True)
-        if not (connection.has_movable_streams and settings.stream_check_interval):
-            return state.probe_at
-        if now >= state.stream_check_at:
-            state.stream_check_at = now + self._routine_interval()
-            if not state.is_checking and now >= state.passed_at + settings.probe_interval:
+            elif is_unused and (is_host or state.rounds % 2 == 0):
                 self._check(connection, now)
-                return state.suspect_at
-        return min(state.probe_at, state.stream_check_at)
+        return state.suspect_at if state.is_checking else state.round_at
 
     def check_spare(self, connection: C, now: float) -> None:
         """Check a connection that was opened for the search in progress, if there is one."""

@@ -2,7 +2,7 @@
 
 from math import inf
 
-from .limits import LATENCY_MULTIPLE, PATIENCE_SECONDS, PROMPT_SECONDS, TRIAL_SECONDS
+from .limits import LATE_SECONDS, LATENCY_MULTIPLE, PATIENCE_SECONDS, PROMPT_SECONDS, TRIAL_SECONDS
 
 
 class Peak:
@@ -30,21 +30,26 @@ class Signal(Peak):
     harmless.
     """
 
-    __slots__ = ("_prompt_from", "responded_at")
+    __slots__ = ("_burst_at", "_overtaken_before", "_prompt_from", "responded_at")
 
     def __init__(self) -> None:
         super().__init__()
         self.responded_at = -inf
         self._prompt_from = -inf
         """When the latest request was sent that got a prompt response."""
+        self._burst_at = self._overtaken_before = -inf
+        """When the latest burst of responses began, and ``_prompt_from`` before it."""
 
     def record(self, sent_at: float, now: float) -> None:
         """Record the response to a small request."""
         self.responded_at = now
-        if sent_at >= self._prompt_from:
+        # The end of a stall releases slow and prompt responses together, in any order
+        if now > self._burst_at + LATE_SECONDS:
+            self._burst_at, self._overtaken_before = now, self._prompt_from
+        if sent_at >= self._overtaken_before:
             self.add(now - sent_at, now)
-            if now - sent_at <= PROMPT_SECONDS:
-                self._prompt_from = sent_at
+        if sent_at > self._prompt_from and now - sent_at <= PROMPT_SECONDS:
+            self._prompt_from = sent_at
 
     @property
     def latency(self) -> float:
