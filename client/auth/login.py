@@ -13,11 +13,12 @@ from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
 from ..liveness.budget import Budget
+from ..liveness.limits import PROMPT_SECONDS
 from ..process.shared_work import shared_work
 from ..runtime.dispatcher import MIN_WAIT_SECONDS, Dispatcher
-from ..runtime.flow import AttemptFailed, Flow, Send, Sleep, Step, Stub, wrap_steps
+from ..runtime.flow import Flow, Send, Sleep, Step, Stub, wrap_steps
 from .detachable import Detachable
-from .session import OVERDUE_SECONDS, READ_INTERVAL_SECONDS, Attempt, Session
+from .session import READ_INTERVAL_SECONDS, Attempt, Session
 from .sources import Password, PreissuedToken, Source
 from .token import MAX_REJECTION_SECONDS, Token
 
@@ -28,8 +29,6 @@ LOGIN_SECONDS: Final = 8.0
 """The minimum time for which a login is retried. It outlasts etcd's own limit for a proposal."""
 RESPONSE_SECONDS: Final = 60.0
 """The minimum timeout of its request, which may have to wait for a whole fleet's passwords."""
-RECHECK_SECONDS: Final = 0.25
-"""The interval at which the waiting calls reconsider an overdue login."""
 CHECK_WAIT_SECONDS: Final = 0.5
 """The time for which the client's own checks wait for a login."""
 MIN_VALID_SECONDS: Final = 1.0
@@ -71,8 +70,6 @@ class Login:
         self._clock = dispatcher.clock
         self._spare: WeakKeyDictionary[Stub, tuple[Any, float]] = WeakKeyDictionary()
         """The response and end time of each :meth:`log_in_on`, until the session adopts it."""
-        self.is_stuck: Callable[[Stub, float], bool] = lambda *_: False
-        """Gets an overdue login's connection and send time. The channel's checks set it."""
 
     def bind(self, invoke: Invoke) -> None:
         """Set the sender of internal calls, whose chain needs this object first."""
@@ -109,7 +106,7 @@ class Login:
         """Start or join a login, and wait for its end. Raise its error if that ends the call."""
         session, source, now = self.session, self.source, self._clock()
         has_time = deadline - now >= MIN_WAIT_SECONDS
-        own = session.begin_for_call(now, self._stuck_attempt(now)) if has_time else None
+        own = session.begin_for_call(now) if has_time else None
         attempt = own or session.attempt
         if own and source.is_external:  # the application's function may block
             self._work(own, invoke, deadline - now).detach()
@@ -131,24 +128,14 @@ class Login:
         if own and error is not None:
             raise error
 
-    def _stuck_attempt(self, now: float) -> Attempt | None:
-        attempt = self.session.attempt
-        if attempt and attempt.connection and now >= attempt.overdue_at:
-            return attempt if self.is_stuck(attempt.connection, attempt.sent_at) else None
-        return None
-
     def _await(self, attempt: Attempt | None, deadline: float) -> Flow[bool]:
-        """Wait until a login has ended or may be stuck. Return False at the deadline."""
-        if attempt is None:
-            return True
-        session, now = self.session, self._clock()
-        until = max(min(attempt.overdue_at, now + OVERDUE_SECONDS), now + RECHECK_SECONDS)
+        """Wait until a login has ended. Return False at the deadline."""
+        session = self.session
 
         def has_ended() -> object:
-            return session.token or session.attempt is not attempt
+            return attempt is None or session.token or session.attempt is not attempt
 
-        is_over = yield from self._dispatcher.wait_for(has_ended, min(deadline, until))
-        return is_over or until < deadline
+        return self._dispatcher.wait_for(has_ended, deadline)
 
     # For the client's own checks. etcd logs a warning for each invalid token.
 
@@ -185,7 +172,7 @@ class Login:
         while url in self.check_tokens and self.check_tokens[url] is None:
             if self._budget.allows(self._clock()):
                 break
-            yield Sleep(RECHECK_SECONDS)
+            yield Sleep(PROMPT_SECONDS)
             self._dispatcher.check_open()
         self.check_tokens[url] = None
         password = yield from self.source.read()
@@ -245,13 +232,9 @@ class Login:
         response, ended_at = self._spare.pop(step.subchannel, (None, -inf))
         if self._clock() - ended_at < REUSE_SECONDS:
             return response
-        attempt.connection, attempt.sent_at = step.subchannel, self._clock()
+        attempt.sent_at = self._clock()
         seconds = step.timeout_seconds and max(step.timeout_seconds, self._response_seconds)
-        try:
-            return (yield step._replace(timeout_seconds=seconds))
-        except AttemptFailed:
-            attempt.sent_at = inf
-            raise
+        return (yield step._replace(timeout_seconds=seconds))
 
     def _end(self, attempt: Attempt, outcome: Token | BaseException | None) -> None:
         self.session.end(attempt, outcome)

@@ -4,8 +4,8 @@ A *login* gets a token, with an Authenticate RPC or from the application. All wh
 share the current login, and it outlives the call that started it. The client logs in:
 
 1. When a call or stream needs a token and there is none. That is the case at first, after a member
-   has rejected the token, and, with a password, after the cluster ID has changed. If a login is
-   stuck (login_check.py), a waiting call starts another, and the first token serves.
+   has rejected the token, and, with a password, after the cluster ID has changed. The race repeats
+   a login that is stuck (interceptors/race.py).
 2. Once before a JWT expires, at the next *check*: a request that the client sends by itself, such
    as a health probe. Calls keep the old token meanwhile. Without checks, case 1 applies later.
 3. When a check has no token that its member accepts, because an idle client makes no calls. This
@@ -25,7 +25,6 @@ from typing import Final
 
 from ...base import environment
 from ..errors import Unauthenticated
-from ..runtime.flow import Stub
 from .token import Token
 
 RENEW_AHEAD_SECONDS: Final = 60.0
@@ -40,8 +39,6 @@ user are rejected at the same time."""
 BACKOFF_SHARE: Final = 0.1
 """The backoff grows by this share of the problem's age, so it stays a small part of the TTL of any
 lease that is still alive."""
-OVERDUE_SECONDS: Final = 1.0
-"""The age from which the calls that wait for a login ask whether it is stuck."""
 CHECK_INTERVAL_SECONDS: Final = 60.0
 """The minimum time between two logins that no call waits for."""
 
@@ -53,13 +50,8 @@ class Attempt:
     started_at: float
     is_for_call: bool
     sent_at: float = inf
-    """When its latest request was sent, while that is in flight."""
-    connection: Stub | None = None
+    """When its latest request was sent."""
     failure: BaseException | None = None
-
-    @property
-    def overdue_at(self) -> float:
-        return self.sent_at + OVERDUE_SECONDS
 
 
 @dataclass(frozen=True)
@@ -100,10 +92,10 @@ class Session:
 
     # Starting a login. Each method returns None if no new login is due.
 
-    def begin_for_call(self, now: float, stuck: Attempt | None = None) -> Attempt | None:
+    def begin_for_call(self, now: float) -> Attempt | None:
         """Apply case 1."""
         with self._lock:
-            if self.token or self.attempt not in (None, stuck):
+            if self.token or self.attempt:
                 return None
             self.attempt = Attempt(now, is_for_call=True)
             return self.attempt

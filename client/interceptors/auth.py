@@ -6,7 +6,6 @@ from typing import Any, Final
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
 from ..auth.login import Invoke, Login, NoToken
-from ..auth.session import OVERDUE_SECONDS
 from ..auth.sources import Password, PreissuedToken
 from ..auth.token import MAX_RESEND_SECONDS, Token, TokenRejections, reject_if_known
 from ..auth.token_check import TokenChecks
@@ -75,7 +74,7 @@ class AuthInterceptor(Interceptor):
 
     def wait_for_token(self, call: Call, *, awaits_rotation: bool = True) -> Flow[Token]:
         """Return the current token, logging in first if necessary."""
-        invoke = self._sender_for(call, max(call.time_left, OVERDUE_SECONDS))
+        invoke = self._sender_for(call, call.time_left)
         login = self._login.token(invoke, call.deadline, awaits_rotation=awaits_rotation)
         try:
             with call.waiting("login"):

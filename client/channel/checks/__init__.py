@@ -1,14 +1,16 @@
 """The client's own requests, which bypass the balancer and the interceptors."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
+from ....balancers.api import Health
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ....protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
 from ...error_handler.classification import has_lost_route, is_unanswered
 from ...liveness.budget import Budget
+from ...liveness.limits import PATIENCE_SECONDS
 from ...liveness.signal import Signal
 from ...runtime import events
 from ...runtime.dispatcher import Dispatcher
@@ -17,6 +19,7 @@ from ...server_profile import Profile
 from ..failure_reason import cause
 from ..history import History
 from ..subchannel import Subchannel
+from .health import check_quorum
 from .requests import Requests
 lazy from ...auth import readable_key, token_check
 lazy from ...auth.login import Login
@@ -54,6 +57,7 @@ class Checks:
         has_certificate: bool,
     ) -> None:
         self._dispatcher = dispatcher
+        self._budget = budget
         self._signal = signal
         self.metadata = metadata
         """The client's ``metadata`` setting, which every check carries."""
@@ -66,6 +70,8 @@ class Checks:
             readable = readable_key.ReadableKey(login, dispatcher)
         self._has_certificate = has_certificate
         self._shared = login, readable
+        self._sampled: set[Subchannel] = set()
+        """The connections on which :meth:`sample` has a check in flight."""
         self._asked_if_proxy: set[str] = set()
 
     def has_certificate(self, subchannel: Subchannel) -> bool:
@@ -91,6 +97,32 @@ class Checks:
         if self.tokens:
             flow = self.tokens.guard(flow)
         self._dispatcher.spawn(with_metadata(flow, self.metadata), then, lambda e: failed(cause(e)))
+
+    def sample(self, subchannels: Sequence[Subchannel], *, is_free: bool) -> None:
+        """Time a quorum check on the first connection that has none in flight, within the budget.
+
+        While all calls wait for a login, no other request shows how fast the members respond.
+        """
+        dispatcher = self._dispatcher
+        with dispatcher.lock:
+            busy = self._sampled | {each for each in subchannels if each.liveness.is_checking}
+            idle = [each for each in subchannels if each.is_connected and each not in busy]
+            sent_at = dispatcher.clock()
+            if not (idle and (is_free or self._budget.allows(sent_at))):
+                return
+            self._sampled.add(subchannel := idle[0])
+
+        def then(result: Health | str) -> None:
+            with dispatcher.lock:
+                self._sampled.discard(subchannel)
+                if isinstance(result, Health) and result.answered and result.has_leader:
+                    now, state = dispatcher.clock(), subchannel.liveness
+                    self._signal.record(sent_at, now)
+                    state.latency.add(now - sent_at, now)
+                    state.passed_at = max(state.passed_at, sent_at)
+            dispatcher.announce()
+
+        self.start(check_quorum, subchannel, then, str, PATIENCE_SECONDS)
 
     def _execute(self, subchannel: Subchannel, step: Step) -> Flow[Any]:
         """Send a check's request, and note which member has responded."""

@@ -130,11 +130,3 @@ def test_no_repr_contains_the_password_or_the_token():
     text = repr([Password("alice", "secret"), token, session, vars(session)])
     assert "secret" not in text
     assert "t.1" not in text
-
-
-def test_a_login_is_replaced_only_if_it_is_the_stuck_one():
-    session = Session()
-    first = session.begin_for_call(0)
-    assert session.begin_for_call(60) is None
-    assert session.begin_for_call(60, stuck=first) is session.attempt is not first
-    assert session.begin_for_call(60, stuck=first) is None
