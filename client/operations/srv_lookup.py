@@ -14,10 +14,10 @@ from ..channel.channel import Channel
 from ..channel.dns_name import (
     DELISTED_SECONDS,
     HEALTHY_REFRESH_SECONDS,
-    JITTER,
     OUTAGE_REFRESH_SECONDS,
     refresh_seconds,
 )
+from ..channel.reconnect_backoff import JITTER
 from ..config import Config
 from ..config_sources.srv import DnsResolver, endpoints_of, records_of, srv_names
 from ..endpoints import Endpoint
