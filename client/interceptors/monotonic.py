@@ -13,10 +13,10 @@ from ...balancers.api import Consistency, PickInfo, RequestKind
 from ...protos.errors import FUTURE_REVISION, Code
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..channel.subchannel import State
-from ..error_handler.request_kinds import STREAM, consistency_of, is_unsafe_to_cancel, pick_info_of
+from ..error_handler.request_kinds import consistency_of, is_unsafe_to_cancel, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import NotSent, StaleRead
-from ..liveness.limits import OVERDUE_SECONDS
+from ..liveness.limits import LATENCY_MULTIPLE, OVERDUE_SECONDS
 from ..metadata import override
 from ..runtime import events
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow
@@ -39,8 +39,6 @@ class MonotonicReadInterceptor(Interceptor):
     def __init__(self, tracker: AttemptTracker) -> None:
         self._tracker = tracker
         self._channel = tracker.channel
-        self._last_request = STREAM
-        """The last description that has a ``min_revision``, which is slow to create."""
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         if call.consistency is _QUORUM or call.target is not None:
@@ -51,15 +49,9 @@ class MonotonicReadInterceptor(Interceptor):
         return self._read(call, proceed, seen) if seen else proceed(call)
 
     def _read(self, call: Call, proceed: Proceed, seen: int) -> Flow[Any]:
-        given, request = call.pick_info, self._last_request
+        given = call.pick_info
         plain = given or pick_info_of(call.rpc, call.request, call.consistency)
-        if (
-            request.min_revision != seen
-            or request.is_small is not plain.is_small
-            or request.is_extra is not plain.is_extra
-        ):
-            request = PickInfo(_SERIALIZABLE, plain.is_small, seen, plain.is_extra)
-        call.pick_info = self._last_request = request
+        call.pick_info = request = PickInfo(_SERIALIZABLE, plain.is_small, seen, plain.is_extra)
         try:
             response = yield from proceed(call)
         except AttemptFailed as failed:
@@ -94,7 +86,7 @@ class NewerData:
         self._proceed = proceed
         self._request = request
         took = call.clock() - (call.sent_at or call.started)
-        self._attempt_seconds = max(4 * took, OVERDUE_SECONDS)
+        self._attempt_seconds = max(LATENCY_MULTIPLE * took, OVERDUE_SECONDS)
 
     def instead_of(self, stale: Any) -> Flow[Any]:
         """Return a current response, or else the newest one. Raises StaleRead in strict mode."""
