@@ -13,12 +13,12 @@ from collections.abc import Callable
 from functools import partial
 from math import inf
 from typing import Any, Final
-from weakref import WeakKeyDictionary
 
 from ...protos.etcdserverpb import TxnRequest, TxnResponse
 from ...protos.rpcs import KV_TXN
 from ..error_handler.classification import TOKEN_REJECTIONS, is_unanswered
 from ..liveness.budget import Budget
+from ..liveness.limits import CHECK_SECONDS, PROMPT_SECONDS, PROXY_TRIES, STALL_SECONDS
 from ..liveness.signal import Signal
 from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import (
@@ -33,17 +33,8 @@ from ..runtime.flow import (
 )
 from ..runtime.in_flight import InFlight
 from .login import Login
-from .token import RESPONSE_SECONDS, ROUND_TRIPS, Token, reject_if_known
+from .token import ROUND_TRIPS, Token, reject_if_known
 
-PROXY_TRIES: Final = 5
-CONTROL_SECONDS: Final = 3.0
-"""The timeout of the request without a token."""
-CHECK_SECONDS: Final = (ROUND_TRIPS + 1) * CONTROL_SECONDS
-"""The timeout of the request with the token, which outlasts the verdict."""
-MAX_WAIT_SECONDS: Final = 0.5
-"""The time for which requests wait for the check of a new connection."""
-INTERVAL_SECONDS: Final = 1.0
-"""The minimum time between two checks of one connection."""
 SETTLED_SECONDS: Final = 30.0
 """A member that has never accepted a younger token may just be lagging. A new token would make it
 wait even longer."""
@@ -68,7 +59,7 @@ class TokenChecks:
         self._dispatcher = dispatcher
         self._clock = dispatcher.clock
         self._metadata = metadata
-        self._allowed_at: WeakKeyDictionary[Stub, float] = WeakKeyDictionary()
+        self._in_flight: set[Stub] = set()
         self._hung_checks = 0
         """The checks in a row that have hung. A proxy may send a few to one hung member, and may
         close each connection before that has seen enough."""
@@ -101,7 +92,7 @@ class TokenChecks:
                 return (yield step)
             if token.metadata[0] not in (step.metadata or ()):
                 return (yield step)
-            seconds = self._signal.limit(RESPONSE_SECONDS)
+            seconds = self._signal.limit(PROMPT_SECONDS)
             seconds = min(seconds, (step.timeout_seconds or inf) / 2)
             outcome = yield step._replace(overdue_after=seconds)
             if type(outcome) is InFlight:
@@ -113,20 +104,19 @@ class TokenChecks:
         return wrap_steps(flow, execute)
 
     def _start(self, connection: Stub, token: Token, *, is_awaited: bool = False) -> None:
-        now = self._clock()
-        is_due = now >= self._allowed_at.get(connection, -inf)
         if connection in token.rejected_by or self._dispatcher.closed:
             return
-        if not (is_due and token.is_simple):
+        if connection in self._in_flight or not token.is_simple:
             return
-        if not (is_awaited or self._budget.allows(now)):
+        # A token that hangs prevents all responses, and a slow one points to an overload instead
+        if self._signal.is_slow and not (is_awaited or self._budget.allows(self._clock())):
             return
-        self._allowed_at[connection] = inf
+        self._in_flight.add(connection)
         if is_awaited:
-            self.awaited[connection] = self._clock() + MAX_WAIT_SECONDS
+            self.awaited[connection] = self._clock() + STALL_SECONDS
 
         def end(_: None) -> None:
-            self._allowed_at[connection] = self._clock() + INTERVAL_SECONDS
+            self._in_flight.discard(connection)
             if self.awaited.pop(connection, None) or connection in token.rejected_by:
                 self._dispatcher.announce()
 
@@ -137,7 +127,7 @@ class TokenChecks:
         """Send an empty transaction, which a member serves locally after it has checked a token."""
         empty = Send(connection, KV_TXN, TxnRequest(), CHECK_SECONDS, token.metadata)
         try:
-            outcome = yield empty._replace(overdue_after=RESPONSE_SECONDS)
+            outcome = yield empty._replace(overdue_after=PROMPT_SECONDS)
         except AttemptFailed as failed:
             outcome = failed.with_traceback(None)
         if type(request := outcome) is InFlight:
@@ -167,7 +157,7 @@ class TokenChecks:
         """
         started, dispatcher = self._clock(), self._dispatcher
         try:
-            yield Send(connection, KV_TXN, TxnRequest(), CONTROL_SECONDS, None)
+            yield Send(connection, KV_TXN, TxnRequest(), CHECK_SECONDS, None)
         except AttemptFailed as failed:
             if is_unanswered(failed):
                 return False

@@ -23,3 +23,5 @@ one, and a long timeout limits the load as well as a backoff does."""
 
 LATENCY_MULTIPLE: Final = 2
 """A response is late after this multiple of the recent peak latency."""
+PROXY_TRIES: Final = 5
+"""If a proxy chooses among three members at random, 0.4% of such series reach only one of them."""

@@ -10,7 +10,7 @@ from ....protos.rpc import Rpc
 from ....protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
 from ...error_handler.classification import has_lost_route, is_unanswered
 from ...liveness.budget import Budget
-from ...liveness.limits import PATIENCE_SECONDS
+from ...liveness.limits import CHECK_SECONDS, PATIENCE_SECONDS, PROXY_TRIES
 from ...liveness.signal import Signal
 from ...runtime import events
 from ...runtime.dispatcher import Dispatcher
@@ -21,19 +21,14 @@ from ..history import History
 from ..subchannel import Subchannel
 from .health import check_quorum
 from .requests import Requests
-lazy from ...auth import readable_key, token_check
+lazy from ...auth import token_check
 lazy from ...auth.login import Login
-lazy from ...auth.readable_key import ReadableKey
 lazy from ...auth.token import Token
 lazy from ...auth.token_check import TokenChecks
 
-CHECK_TIMEOUT_SECONDS: Final = 30.0
-"""The timeout of a check. A member that is busy accepting a fleet's connections responds late, and
-reconnecting would add to its load. Keepalive pings detect a dead member sooner."""
-QUICK_TRIES: Final = 4
-"""The tries with a short timeout that precede a check's request behind a proxy. Otherwise, one hung
-member would make the whole connection look dead."""
 QUICK_SECONDS: Final = 0.1
+"""The timeout of all but the last try of a check's request behind a proxy. Otherwise, one hung
+member would make the whole connection look dead."""
 
 _PROXY_LIMITATIONS: Final = {
     LEASE_LEASE_KEEP_ALIVE.path: "renews leases without the user's token (etcd requires it "
@@ -62,14 +57,12 @@ class Checks:
         self.metadata = metadata
         """The client's ``metadata`` setting, which every check carries."""
         self.tokens: TokenChecks | None = None
-        readable: ReadableKey | None = None
         if login:
             self.tokens = token_check.TokenChecks(
                 login, dispatcher, budget, signal, metadata, history.suspect
             )
-            readable = readable_key.ReadableKey(login, dispatcher)
         self._has_certificate = has_certificate
-        self._shared = login, readable
+        self._login = login
         self._sampled: set[Subchannel] = set()
         """The connections on which :meth:`sample` has a check in flight."""
         self._asked_if_proxy: set[str] = set()
@@ -87,11 +80,11 @@ class Checks:
         subchannel: Subchannel,
         then: Callable[[T], None],
         failed: Callable[[str], T],
-        seconds: float = CHECK_TIMEOUT_SECONDS,
+        seconds: float = CHECK_SECONDS,
     ) -> None:
         """Run a check, and pass its result to ``then``. ``failed`` builds it if it cannot start."""
         has_certificate = self.has_certificate(subchannel)
-        requests = Requests(subchannel, seconds, self._dispatcher, has_certificate, *self._shared)
+        requests = Requests(subchannel, seconds, self._dispatcher, has_certificate, self._login)
         flow = check(requests)
         flow = wrap_steps(flow, partial(self._execute, subchannel))
         if self.tokens:
@@ -129,7 +122,7 @@ class Checks:
         if type(step) is not Send or step.rpc is AUTH_AUTHENTICATE or step.overdue_after:
             return (yield step)
         seconds = self._signal.limit(QUICK_SECONDS)
-        tries = QUICK_TRIES if subchannel.has_proxy and not self._signal.is_slow else 0
+        tries = PROXY_TRIES - 1 if subchannel.has_proxy and not self._signal.is_slow else 0
         while True:
             try:
                 response = yield step._replace(timeout_seconds=seconds) if tries else step

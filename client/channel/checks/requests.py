@@ -17,7 +17,6 @@ from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Sleep
 from ...server_profile import Profile, profile_of
 from ..subchannel import Subchannel
 lazy from ...auth.login import Login
-lazy from ...auth.readable_key import ReadableKey
 lazy from ...auth.token import Token
 
 SETTLE_SECONDS: Final = 0.1
@@ -35,7 +34,6 @@ class Requests(NamedTuple):
     has_certificate: bool
     """Whether the connection presents a client certificate."""
     login: "Login | None" = None
-    readable: "ReadableKey | None" = None
 
     def send(self, rpc: Rpc[Any, Any], metadata: Metadata = (), **fields: Any) -> Send:
         """Return the step for a request with these fields."""
@@ -116,8 +114,7 @@ class Requests(NamedTuple):
         headers = metadata + _metadata(token)
         try:
             if not is_listing:
-                key = (self.readable and self.readable.key) or DEFAULT_KEY
-                yield self.send(rpcs.KV_RANGE, headers, key=key, count_only=True)
+                yield self.send(rpcs.KV_RANGE, headers, key=DEFAULT_KEY, count_only=True)
                 return
             if (yield from self.members(headers, linearizable=True)) is not None:
                 return
@@ -131,8 +128,6 @@ class Requests(NamedTuple):
             elif is_listing:
                 self.learn(rejects_member_list=True)
             else:
-                if token and self.readable and code is Code.PERMISSION_DENIED:
-                    self.readable.denied()
                 return
         yield from self._read(metadata, token)
 

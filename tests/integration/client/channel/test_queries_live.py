@@ -56,7 +56,7 @@ def failures_of_idle_client(url, metrics, *, logins=0, **settings):
 
 
 def denied_by_etcd_3_4(server_kind):
-    """It has no linearizable MemberList, so a denied read triggers the search for a key."""
+    """It has no linearizable MemberList, so a check reads a key that the user may not."""
     is_old = server_kind == "etcd" and CURRENT.version.startswith("3.4.")
     return {("PermissionDenied", "Range")} if is_old else set()
 
@@ -82,7 +82,7 @@ def test_no_query_carries_an_expired_jwt(server_kind, tmp_path):
 @pytest.mark.parametrize(("name", "login"), [("alice", {}), ("no-user", ROOT)])
 def test_queries_with_a_client_certificate_succeed(server_kind, tmp_path, name, login):
     if not login and denied_by_etcd_3_4(server_kind):
-        skip_as_not_applicable("the client cannot look up the permissions of a certificate's user")
+        skip_as_not_applicable("the checks of a restricted user are denied")
     authority = sign(tmp_path, "authority")
     server, own = sign(tmp_path, "server", authority, dns="etcd"), sign(tmp_path, name, authority)
     tls = {"ca": authority.certificate_file, "cert": own.certificate_file, "key": own.key_file}

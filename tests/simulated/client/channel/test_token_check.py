@@ -6,7 +6,8 @@ from unittest import mock
 import pytest
 
 from etcd_pinwheel import LossReason, TimedOut
-from etcd_pinwheel.client.auth.token_check import RESPONSE_SECONDS, SETTLED_SECONDS, TokenChecks
+from etcd_pinwheel.client.auth.token_check import SETTLED_SECONDS, TokenChecks
+from etcd_pinwheel.client.liveness.limits import PROMPT_SECONDS
 from tests.support.faults.simulated import PROMPT, RECONNECT, simulated, until
 from tests.support.search.etcd_behavior import awaiting_token_indexes
 
@@ -86,7 +87,7 @@ async def test_a_proxy_that_keeps_its_connection_costs_one_call(cluster, log_in,
         await restore(cluster, etcd)
         await asyncio.sleep(RECONNECT)
     await asyncio.gather(etcd.put("k", "v"), return_exceptions=True)
-    await asyncio.sleep(RESPONSE_SECONDS + PROMPT)
+    await asyncio.sleep(PROMPT_SECONDS + PROMPT)
     await etcd.put("k", "v")
 
 
@@ -112,7 +113,7 @@ async def test_a_valid_token_survives_a_stall_that_ends_during_its_check(cluster
     member.pause()
     with pytest.raises(TimedOut):
         await etcd.get("k", timeout=PROMPT)
-    await asyncio.sleep(RESPONSE_SECONDS + 0.01)
+    await asyncio.sleep(PROMPT_SECONDS + 0.01)
     member.resume()
     await asyncio.sleep(RECONNECT)
     assert etcd._caller.channel.login.session.token is token
