@@ -7,20 +7,21 @@ from math import inf
 from typing import Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
+from ...base import environment
 from ...protos.errors import AUTH_NOT_ENABLED, Code
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
 from ..liveness.budget import Budget
-from ..liveness.limits import PROMPT_SECONDS
+from ..liveness.limits import PROMPT_SECONDS, STALL_SECONDS
 from ..process.shared_work import shared_work
 from ..runtime.dispatcher import MIN_WAIT_SECONDS, Dispatcher
 from ..runtime.flow import Flow, Send, Sleep, Step, Stub, wrap_steps
 from .detachable import Detachable
 from .session import READ_INTERVAL_SECONDS, Attempt, Session
 from .sources import Password, PreissuedToken, Source
-from .token import MAX_REJECTION_SECONDS, Token
+from .token import MAX_REJECTION_SECONDS, REPLICATION_SECONDS, Token
 
 Invoke: TypeAlias = Callable[[Rpc[Any, Any], Any, float | None], Flow[Any]]
 """Sends a request through the interceptor chain, with a timeout in seconds."""
@@ -29,12 +30,6 @@ LOGIN_SECONDS: Final = 8.0
 """The minimum time for which a login is retried. It outlasts etcd's own limit for a proposal."""
 RESPONSE_SECONDS: Final = 60.0
 """The minimum timeout of its request, which may have to wait for a whole fleet's passwords."""
-CHECK_WAIT_SECONDS: Final = 0.5
-"""The time for which the client's own checks wait for a login."""
-MIN_VALID_SECONDS: Final = 1.0
-"""A JWT with less time left could expire on its way, or by the member's clock."""
-REUSE_SECONDS: Final = 2.0
-"""The age up to which a check's token is adopted. An older one may have been invalidated."""
 
 _FINAL: Final = (Unauthenticated, NotEtcd)
 """Errors that another login would only repeat."""
@@ -96,6 +91,8 @@ class Login:
                 if read_at >= until:
                     raise copy(rotation.error)
                 yield Sleep(read_at - now)
+                if session.rotation is not rotation:  # another call has read the password
+                    continue
             try:
                 yield from self._share(invoke, deadline)
             except Unauthenticated as error:
@@ -158,7 +155,7 @@ class Login:
         if self._unexpired_token() is None:
             self._detach(self.session.begin_for_check(self._clock()))
             if attempt := self.session.attempt:
-                until = attempt.started_at + CHECK_WAIT_SECONDS
+                until = attempt.started_at + STALL_SECONDS
                 yield from self._dispatcher.wait_for(lambda: not self.session.attempt, until)
 
     def log_in_on(self, connection: Stub, seconds: float) -> Flow[AuthenticateResponse]:
@@ -186,9 +183,10 @@ class Login:
     def _unexpired_token(self) -> Token | None:
         if (token := self.session.token) is None:
             return None
-        left = token.seconds_left()
-        self._detach(self.session.begin_before_expiry(left, self._clock()))
-        return token if left > min(MIN_VALID_SECONDS, token.lifetime_seconds / 4) else None
+        now = environment.wall_time()
+        if now >= token.renews_at:
+            self._detach(self.session.begin_before_expiry(token, self._clock()))
+        return token if now < token.expires_at else None
 
     def _detach(self, attempt: Attempt | None) -> None:
         if attempt is not None:
@@ -230,7 +228,7 @@ class Login:
         if type(step) is not Send or step.rpc is not AUTH_AUTHENTICATE:
             return (yield step)
         response, ended_at = self._spare.pop(step.subchannel, (None, -inf))
-        if self._clock() - ended_at < REUSE_SECONDS:
+        if self._clock() - ended_at < REPLICATION_SECONDS:
             return response
         attempt.sent_at = self._clock()
         seconds = step.timeout_seconds and max(step.timeout_seconds, self._response_seconds)

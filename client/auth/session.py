@@ -27,9 +27,6 @@ from ...base import environment
 from ..errors import Unauthenticated
 from .token import Token
 
-RENEW_AHEAD_SECONDS: Final = 60.0
-"""A JWT is replaced this long before it expires, or after half of a short lifetime. An idle client
-sends several probes in that time."""
 READ_INTERVAL_SECONDS: Final = 0.25
 """The time between two reads of a rejected password's file or function."""
 FIRST_BACKOFF_SECONDS: Final = 0.5
@@ -71,8 +68,9 @@ class Session:
         self.attempt: Attempt | None = None
         """The login in flight."""
         self._rejection: _Rejection | None = None
-        self._renew_below_seconds: float | None = None
-        """The token's remaining lifetime for case 2, or None until a login has succeeded."""
+        self._renewed: Token | None = None
+        """The last token to which case 2 has applied."""
+        self._has_logged_in = False
         self._rejected_since = self._resend_at = -inf
         """When the current password was first rejected, and when case 4 may send it again."""
         self._check_login_at = -inf
@@ -100,12 +98,12 @@ class Session:
             self.attempt = Attempt(now, is_for_call=True)
             return self.attempt
 
-    def begin_before_expiry(self, seconds_left: float, now: float) -> Attempt | None:
+    def begin_before_expiry(self, token: Token, now: float) -> Attempt | None:
         """Apply case 2."""
         with self._lock:
-            if self.attempt or seconds_left >= (self._renew_below_seconds or -inf):
+            if self.attempt or token is self._renewed:
                 return None
-            self._renew_below_seconds = -inf
+            self._renewed = token
             return self._begin(now)
 
     def begin_for_check(self, now: float) -> Attempt | None:
@@ -148,7 +146,7 @@ class Session:
             if self._rejection is None:
                 self._rejected_since = now
                 self._back_off(now)
-            error._is_rotating = self._can_rotate and self._renew_below_seconds is not None
+            error._is_rotating = self._can_rotate and self._has_logged_in
             self._rejection = _Rejection(error, password, now)
             if self.is_disabled:  # calls must not continue as the user of a certificate
                 self.token = None
@@ -158,7 +156,7 @@ class Session:
         with self._lock:
             if isinstance(outcome, Token):
                 self.token, self._rejection = outcome, None
-                self._renew_below_seconds = min(RENEW_AHEAD_SECONDS, outcome.lifetime_seconds / 2)
+                self._has_logged_in = True
             else:
                 attempt.failure = outcome
             if self.attempt is attempt:

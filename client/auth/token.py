@@ -13,6 +13,7 @@ from weakref import WeakSet
 from ...base import environment
 from ...http2.delivery import Delivery
 from ...protos.errors import INVALID_AUTH_TOKEN
+from ..liveness.limits import PROMPT_SECONDS
 from ..runtime.flow import AttemptFailed, Metadata, Stub
 from ..tokens import SIMPLE_TOKEN, claims_of
 
@@ -26,10 +27,11 @@ MAX_RESEND_SECONDS: Final = 0.5
 MAX_REJECTION_SECONDS: Final = 10.0
 """The time limit for retrying token rejections, regardless of the request's timeout. By then,
 another token will not help."""
-RESPONSE_SECONDS: Final = 0.3
-"""The minimum time that a member gets to check the token. A wrong verdict costs only a login."""
+RENEW_AHEAD_SECONDS: Final = 60.0
+"""A JWT is replaced this long before it expires, or after half of a short lifetime. An idle client
+sends several probes in that time."""
 ROUND_TRIPS: Final = 4
-"""That time on a slow link, in round trips."""
+"""The round trips that a member gets to check the token. A wrong verdict costs only a login."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -44,8 +46,8 @@ class Token:
     """The URLs of the endpoints that have accepted the token."""
     expires_at: float = math.inf
     """The Unix time at which a JWT expires, if it is known."""
-    lifetime_seconds: float = math.inf
-    """The time that it had left when the client received it."""
+    renews_at: float = math.inf
+    """The Unix time from which a check replaces it."""
     rejected_by: WeakSet[Stub] = field(default_factory=WeakSet, repr=False)
     """The connections whose member has rejected it, or never responds to it (token_check.py)."""
     login_seconds: float = 0.0
@@ -53,21 +55,17 @@ class Token:
     @classmethod
     def of(cls, text: str, issued: float, login_seconds: float = 0.0) -> Token:
         """Build a token that has just arrived. Empty text means that authentication is disabled."""
-        expires_at = _expiry_of(text)
-        lifetime = expires_at - environment.wall_time()
-        if not lifetime > 0:  # the clocks may disagree, so the server has to decide
-            expires_at = lifetime = math.inf
+        expires_at, now = _expiry_of(text), environment.wall_time()
+        if not expires_at > now:  # the clocks disagree, so the server has to decide
+            expires_at = math.inf
+        renews_at = max(expires_at - RENEW_AHEAD_SECONDS, (now + expires_at) / 2)
         metadata = (("token", text),) if text else ()
-        return cls(metadata, issued, set(), expires_at, lifetime, login_seconds=login_seconds)
+        return cls(metadata, issued, set(), expires_at, renews_at, login_seconds=login_seconds)
 
     @property
     def is_simple(self) -> bool:
         """Whether it is one of etcd's simple tokens, as opposed to a JWT."""
         return any(SIMPLE_TOKEN.fullmatch(str(text)) for _, text in self.metadata)
-
-    def seconds_left(self) -> float:
-        """Return the time until the token expires, or ``math.inf`` if that is unknown."""
-        return self.expires_at - environment.wall_time()
 
     def may_be_unknown_to(self, endpoint: str, now: float) -> bool:
         """Return whether the token may not have replicated to this endpoint yet."""
@@ -77,7 +75,7 @@ class Token:
     @staticmethod
     def hangs_after(round_trip: float) -> float:
         """Return the seconds without a response after which a token may hang (token_check.py)."""
-        return max(RESPONSE_SECONDS, ROUND_TRIPS * round_trip)
+        return max(PROMPT_SECONDS, ROUND_TRIPS * round_trip)
 
     def on_rejection(self, connection: Stub, now: float) -> None:
         """Stop sending the token on a connection, unless it may still be replicating."""

@@ -46,11 +46,10 @@ def test_a_login_that_was_given_up_does_not_end_its_successor():
 
 def test_a_token_is_renewed_once_before_it_expires_and_stays_in_use():
     token = log_in(session := Session())
-    assert session.begin_before_expiry(61, NOW) is None
-    attempt = session.begin_before_expiry(59, NOW)
+    attempt = session.begin_before_expiry(token, NOW)
     assert session.token is token
     session.end(attempt, OSError())
-    assert session.begin_before_expiry(58, NOW) is None
+    assert session.begin_before_expiry(token, NOW) is None
 
 
 def test_a_late_rejection_does_not_discard_the_next_token():
