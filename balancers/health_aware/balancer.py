@@ -19,6 +19,7 @@ from ..api import (
     Event,
     Failure,
     GoingAway,
+    Identity,
     LeaderFound,
     LoadChanged,
     PickInfo,
@@ -158,7 +159,7 @@ class HealthAware:
                 removed = self.__router.set_endpoints(event)
                 return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in removed)]
             case Connected(endpoint, identity):
-                self.__router.connected(endpoint, identity.member_id if identity else 0)
+                self.__router.connected(endpoint, identity or Identity(), now)
             case Disconnected(endpoint):
                 self.__router.disconnected(endpoint)
         return ()

@@ -15,6 +15,7 @@ from ..api import (
     EndpointStatus,
     Failure,
     FindLeader,
+    Identity,
     LeaderFound,
     PickInfo,
     RequestKind,
@@ -51,11 +52,16 @@ class Router:
         self._refresh()
         return [each for each in known if each not in self._members]
 
-    def connected(self, endpoint: Endpoint, member_id: int) -> None:
+    def connected(self, endpoint: Endpoint, identity: Identity, now: float) -> None:
         """Start using a connection. Earlier measurements may be of another member."""
-        if old := self._members.get(endpoint):
-            self._members[endpoint] = Member(endpoint, True, old.is_local, member_id, old.in_flight)
-            self._refresh()
+        if (old := self._members.get(endpoint)) is None:
+            return
+        member = Member(endpoint, True, old.is_local, identity.member_id, old.in_flight)
+        if identity.seconds > SLOW_SECONDS:  # a smaller difference may be the noise of a start
+            for latency in member.latencies:
+                latency.set(identity.seconds, now)
+        self._members[endpoint] = member
+        self._refresh()
 
     def disconnected(self, endpoint: Endpoint) -> None:
         if member := self._members.get(endpoint):

@@ -85,8 +85,8 @@ class Selector:
         """Apply rules 1 and 2. A member without a measurement counts as fast."""
         members, kind = in_zone(candidates), self._kind
         best = min(each.latencies[kind].seconds or inf for each in members)
-        limit = inf if best > SLOW_SECONDS else best * WINDOW_RATIO + self._window_seconds
-        return [each for each in members if each.latencies[kind].seconds <= limit]
+        limit = min(best * WINDOW_RATIO + self._window_seconds, SLOW_SECONDS)
+        return [each for each in members if each.latencies[kind].seconds <= limit] or members
 
 
 def in_zone(members: Sequence[Member]) -> Sequence[Member]:

@@ -68,6 +68,8 @@ class Spare:
         self._dialed_at = inf
         self._dials = 0
         """The dials since the last connection that proved useful. Each doubles the next delay."""
+        self._is_busy = False
+        """Whether a handshake is small compared with the client's traffic before the search."""
         self._misses: int | None = None
         """The spares that have reached the same member, or None before the member list is read."""
 
@@ -144,11 +146,11 @@ class Spare:
         may_reach_more = len(reached) == 1 and self._misses != MAX_MISSES
         since = self._monitor.searching_since
         if not since <= self._dialed_at <= now:
-            self._dialed_at, self._dials = since, 0
+            self._dialed_at, self._dials, self._is_busy = since, 0, self._budget.is_busy
         if may_reach_more and not self._signal.is_slow:
             due_at = self._dialed_at + self._delay(STALL_SECONDS)
         else:
-            seconds = PATIENCE_SECONDS + 1 if self._budget.has_saved(5) else TRIAL_SECONDS
+            seconds = TRIAL_SECONDS / 3 if self._is_busy else TRIAL_SECONDS
             due_at = max(self._dialed_at, self._signal.responded_at) + self._delay(seconds)
         last_chance_at = self._monitor.lease_deadline - PATIENCE_SECONDS
         if self._dialed_at < last_chance_at or not self._dials:

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
-from functools import partial
+from math import inf
 
 from ...balancers.api import EndpointStatus, Health, Safeguards
 from ...base import environment
@@ -11,7 +11,9 @@ from ..liveness.limits import CHECK_SECONDS
 from ..liveness.monitor import Monitor
 from ..liveness.signal import Signal
 from ..runtime.dispatcher import Dispatcher
+from ..runtime.flow import Flow
 from .checks import Checks, health
+from .checks.requests import Requests
 from .cluster_guard import ClusterGuard
 from .pool import Pool
 from .spare import Spare
@@ -92,7 +94,9 @@ class Supervisor:
         return [*self.usable(), spare] if spare else self.usable()
 
     def check(self, connection: Subchannel, *, is_probe: bool) -> None:
-        self._dispatcher.defer(self._start_check, connection, is_probe)
+        self._dispatcher.defer(
+            self._start_check, connection, connection.liveness.checking_since, is_probe
+        )
 
     def eject(self, connection: Subchannel) -> None:
         record = connection.record
@@ -103,27 +107,30 @@ class Supervisor:
         self._dispatcher.defer(self._pool.drain, *self._pool.all_of(connection.url))
         self._dispatcher.defer(self._dispatcher.announce)
 
-    def _start_check(self, subchannel: Subchannel, is_probe: bool) -> None:
+    def _start_check(self, subchannel: Subchannel, sent_at: float, is_probe: bool) -> None:
         """Run without the lock. Only a full probe can clear a connection that was found unfit."""
         if self._dispatcher.closed_by is not None:
             return
-        state, sent_at = subchannel.liveness, self._dispatcher.clock()
-        is_full = is_probe or (state.unfit is not None and not state.unfit.learner)
-        check = partial(health.check_health, linearizable=not is_probe, brief=False)
+        state = subchannel.liveness
+
+        def check(requests: Requests) -> Flow[Health]:
+            if is_probe or (state.unfit is not None and not state.unfit.learner):
+                return (
+                    yield from health.check_health(requests, linearizable=not is_probe, brief=False)
+                )
+            if self.monitor.searching_since == inf:  # or else the login may be held for this check
+                yield from requests.await_token()
+            return (yield from health.check_quorum(requests))
 
         def then(result: Health) -> None:
             with self._dispatcher.lock:
                 now = self._dispatcher.clock()
-                if is_probe:
-                    self.monitor.probed(state, result, now)
-                else:
-                    self.monitor.checked(state, result, sent_at, now)
+                self.monitor.checked(state, result, sent_at, now, is_probe=is_probe)
                 if subchannel.state is State.READY:
                     self._changes.record_health(subchannel, result)
             self._dispatcher.publish()
 
-        flow = check if is_full else health.check_quorum
-        self._checks.start(flow, subchannel, then, health.unanswered, CHECK_SECONDS)
+        self._checks.start(check, subchannel, then, health.unanswered, CHECK_SECONDS)
 
 
 def _with_ejection(status: EndpointStatus, subchannel: Subchannel, now: float) -> EndpointStatus:

@@ -13,7 +13,7 @@ once the cluster is prompt.
 First attempts, due lease renewals and their failover never ask the budget.
 """
 
-from math import inf
+from math import exp, inf
 from typing import Final
 
 from .limits import OVERDUE_SECONDS, TRIAL_SECONDS
@@ -27,23 +27,33 @@ MAX_SAVED: Final = 20.0
 class Budget:
     """A client's savings and trials. An update that is lost between threads is harmless."""
 
-    __slots__ = ("_fades_at", "_saved", "_signal", "_trial_at", "_trial_seconds")
+    __slots__ = ("_earned", "_faded_at", "_saved", "_signal", "_trial_at", "_trial_seconds")
 
     def __init__(self, signal: Signal) -> None:
         self._signal = signal
-        self._saved = 0.0
-        self._fades_at = -inf
+        self._earned = self._saved = 0.0
+        self._faded_at = -inf
         self._trial_at = -inf
         self._trial_seconds = OVERDUE_SECONDS
 
     def earn(self, now: float) -> None:
         """Record a response."""
-        if now >= self._fades_at:
-            self._saved = min(self._saved, MAX_SAVED) / 2
-            self._fades_at = now + TRIAL_SECONDS / 2
+        if now >= self._faded_at + OVERDUE_SECONDS:
+            self._fade(now)
+        self._earned += EARNED_PER_RESPONSE
         self._saved += EARNED_PER_RESPONSE
         if self._trial_at > -inf and not self._signal.is_slow:
             self._trial_at, self._trial_seconds = -inf, OVERDUE_SECONDS
+
+    def _fade(self, now: float) -> None:
+        share, self._faded_at = exp((self._faded_at - now) / TRIAL_SECONDS), now
+        self._earned *= share
+        self._saved = min(self._saved, MAX_SAVED) * share
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether the client has been getting more than about two responses per second."""
+        return self._earned > 2
 
     def has_saved(self, rpcs: float) -> bool:
         """Return whether the savings cover this many RPCs."""
@@ -58,6 +68,7 @@ class Budget:
 
     def allows(self, now: float) -> bool:
         """Decide whether to send one extra RPC, and pay for it if so."""
+        self._fade(now)
         if self.spend(1):
             return True
         if now < self._trial_at:

@@ -26,8 +26,8 @@ class Liveness:
         """The seconds for which it may stay silent."""
         self.passed_at = -inf
         """When the latest request was sent that reached a quorum."""
-        self.is_checking = False
-        """Whether its one check is in flight."""
+        self.checking_since = inf
+        """When its one check was sent. A response to a later request makes that check void."""
         self.check_at = -inf
         """The earliest time for another check, after one that has failed."""
         self.round_at = inf
@@ -47,6 +47,10 @@ class Liveness:
         self.reason = "no response"
         self.eject_at = inf
         self.ejected_at = inf
+
+    @property
+    def is_checking(self) -> bool:
+        return self.checking_since < inf
 
     @property
     def is_ejected(self) -> bool:

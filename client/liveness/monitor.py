@@ -32,6 +32,7 @@ from .connection import Connection, Liveness
 from .limits import (
     LATE_SECONDS,
     LATENCY_MULTIPLE,
+    OVERDUE_SECONDS,
     PATIENCE_SECONDS,
     PROMPT_SECONDS,
     STALL_SECONDS,
@@ -142,6 +143,8 @@ class Monitor[C: Connection]:
             self.suspect(state, now - seconds, now)
         elif failure is Failure.REFUSED and not state.is_ejected:
             state.trust()
+        elif failure is Failure.TIMED_OUT and now >= state.suspect_at:
+            self.search(now)
         elif not state.requests and not state.is_checking and now < state.suspect_at:
             state.trust()  # the call ended too early to prove anything
         self.review_at = -inf
@@ -168,26 +171,29 @@ class Monitor[C: Connection]:
         """Stop the search until something asks for it again."""
         self.searching_since = self._search_at = self.lease_deadline = inf
 
-    def checked(self, state: Liveness, health: Health, sent_at: float, now: float) -> None:
-        """Record the result of a check, or of a probe that includes one."""
-        state.is_checking, self.review_at = False, -inf
+    def checked(
+        self, state: Liveness, health: Health, sent_at: float, now: float, *, is_probe: bool
+    ) -> None:
+        """Record the result of a check, or of a routine probe, which proves no quorum."""
+        is_void = state.checking_since > sent_at
+        if not is_void:
+            state.checking_since = inf
+        self.review_at = -inf
         self._record_finding(state, health, now)
+        if is_probe or is_void:
+            return
         if health.answered and health.has_leader and state.unfit is None:
             if not state.is_ejected:
                 self._signal.record(sent_at, now)
+            self._budget.earn(now)
             self._responded(state, sent_at, now, has_quorum=True)
         else:
             self.suspect(state, now, now, health.reason or ("" if state.unfit else "no leader"))
-        self._search_at = min(self._search_at, max(now, self.searching_since))
+        if self.searching_since < inf and not self._signal.was_prompt_since(sent_at - LATE_SECONDS):
+            self._search_at = now  # this check has proved too little
         if now >= state.suspect_at:
-            is_busy = self._budget.has_saved(1)
-            longest = PATIENCE_SECONDS if is_busy else self._settings.probe_interval
+            longest = PATIENCE_SECONDS if self._budget.is_busy else self._settings.probe_interval
             state.check_at = now + min(max(now - state.since, PROMPT_SECONDS), longest)
-
-    def probed(self, state: Liveness, health: Health, now: float) -> None:
-        """Record the result of a routine probe, which proves no quorum."""
-        state.is_checking = False
-        self._record_finding(state, health, now)
 
     def _record_finding(self, state: Liveness, health: Health, now: float) -> None:
         if not health.answered:
@@ -207,6 +213,8 @@ class Monitor[C: Connection]:
         if has_quorum:
             state.passed_at = max(state.passed_at, sent_at)
             self._passed_at = max(self._passed_at, sent_at)
+            if sent_at > state.checking_since:  # a proxy may have sent the check to a hung member
+                state.checking_since = inf
         if (has_quorum or not state.needs_quorum) and state.unfit is None:
             state.trust()
 
@@ -282,7 +290,7 @@ class Monitor[C: Connection]:
         state = connection.liveness
         if self._is_overtaken(state):
             # On a slow cluster, members differ by as much as they take
-            grace = max(PROMPT_SECONDS, state.limit)
+            grace = min(max(PROMPT_SECONDS, state.limit), OVERDUE_SECONDS)
             if not self._signal.was_prompt_since(state.since):
                 grace = self._signal.limit(grace)
             state.eject_at = min(state.eject_at, now + grace)
@@ -308,7 +316,7 @@ class Monitor[C: Connection]:
             is_host = connection.has_movable_streams and settings.stream_check_interval
             is_unused = now >= state.passed_at + settings.probe_interval
             if state.rounds % ROUNDS_PER_PROBE == 0:
-                state.is_checking = True
+                state.checking_since = now
                 self._driver.check(connection, is_probe=True)
             elif is_unused and (is_host or state.rounds % 2 == 0):
                 self._check(connection, now)
@@ -337,7 +345,7 @@ class Monitor[C: Connection]:
 
     def _check(self, connection: C, now: float) -> None:
         state = connection.liveness
-        state.is_checking = state.needs_quorum = True
+        state.checking_since, state.needs_quorum = now, True
         if state.since == inf:
             state.since, state.suspect_at = now, now + max(state.limit, PROMPT_SECONDS)
         self._driver.check(connection, is_probe=False)

@@ -122,7 +122,7 @@ class Checks:
         if type(step) is not Send or step.rpc is AUTH_AUTHENTICATE or step.overdue_after:
             return (yield step)
         seconds = self._signal.limit(QUICK_SECONDS)
-        tries = PROXY_TRIES - 1 if subchannel.has_proxy and not self._signal.is_slow else 0
+        tries = PROXY_TRIES - 1 if subchannel.has_proxy else 0
         while True:
             try:
                 response = yield step._replace(timeout_seconds=seconds) if tries else step
