@@ -37,7 +37,7 @@ from .monotonic import MonotonicReadInterceptor
 from .namespace import NamespaceInterceptor
 from .options import CallOptions, to_timeout
 from .pick import PickInterceptor, send
-from .racing import RacingInterceptor
+from .racing import LoginRacingInterceptor, RacingInterceptor
 from .retry import RetryInterceptor
 from .tracker import AttemptTracker
 from .waiting import report_slow_call, wait_for_endpoint
@@ -105,6 +105,8 @@ class Caller:
         self._retry: Interceptor = retry
         if first_attempt_share < 1.0 or channel.safeguards.hedge_ratio:
             self._retry = RacingInterceptor(self._tracker, retry, first_attempt_share)
+        elif channel.login:
+            self._retry = LoginRacingInterceptor(self._tracker, retry, first_attempt_share)
         self._auth: AuthInterceptor | None = None
         self._token_check: Interceptor | None = None
         if channel.login and channel.checks.tokens:

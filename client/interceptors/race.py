@@ -9,7 +9,10 @@ Rule 3: a retry joins at once if the channel has left the connections of the run
 Rule 4: otherwise they must be overdue, and the retry must be able to end differently. That needs an
 unused connection, a proxy that may choose another member, or a proposal that may have been dropped.
 Rule 5: retries prolong an overload. So a later request must have got a prompt response, or else the
-budget has to pay. It pays for no login, whose password etcd hashes even after a cancellation.
+budget has to pay.
+Rule 6: etcd hashes a password even after a cancellation, and a fleet loses its tokens all at once.
+So a login must also be *stuck*: its member is silent while another one is prompt, or is itself
+prompt and must have dropped the login. A member that responds slowly is busy with passwords.
 """
 
 from contextvars import copy_context
@@ -30,7 +33,7 @@ from ..error_handler.request_kinds import BULKY_BYTES, is_unsafe_to_cancel, is_w
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import CallError
 from ..liveness import retries
-from ..liveness.limits import OVERDUE_SECONDS, PROMPT_SECONDS, STALL_SECONDS
+from ..liveness.limits import OVERDUE_SECONDS, PATIENCE_SECONDS, PROMPT_SECONDS, STALL_SECONDS
 from ..metadata import Metadata
 from ..runtime import events
 from ..runtime.contexts import with_variables
@@ -68,18 +71,19 @@ class Race:
         self._template = copy(call)
         self._template.headers, self._template.pick_info = headers, request
         timeout = call.deadline - call.started
-        if call.rpc is AUTH_AUTHENTICATE:  # it outlasts the call that waits for it
-            timeout = min(timeout, call.options.timeout)
-        self._is_proposal = is_write(call.rpc, call.request) or call.rpc is AUTH_AUTHENTICATE
+        self._is_login = call.rpc is AUTH_AUTHENTICATE
+        self._is_proposal = is_write(call.rpc, call.request) or self._is_login
         self._is_bulky = request.is_bulky
         self._is_expensive = not call.is_batch and retries.is_expensive(call.rpc, call.request)
         self._delay = inf
         """The seconds without progress after which an attempt is overdue."""
-        if share < 1.0:
-            self._delay = retries.overdue_after(
-                call.rpc, timeout, share, is_expensive=self._is_expensive
-            )
+        if self._is_login:  # it outlasts the call that waits for it
+            self._delay = retries.login_overdue_after(call.options.timeout, share)
+        elif share < 1.0:
+            self._delay = retries.overdue_after(timeout, share, is_expensive=self._is_expensive)
         self._doubted: Racer | None = None
+        self._sample_at = -inf
+        """When a late login may cause another check."""
         self._retry_state = self._retry.new_state(call)
         self._racers = [first]
         """The attempts that have not ended, oldest first."""
@@ -202,7 +206,8 @@ class Race:
         """Add a hedge or a retry to the running attempts if one is due. Return when to recheck."""
         racers, call = self._racers, self._template
         requests = [each.request for each in racers if each.request and each.sent_at < inf]
-        if len(requests) < len(racers) or not self._tracker.is_idempotent(call):
+        may_overlap = self._is_login or self._tracker.is_idempotent(call)
+        if len(requests) < len(racers) or not may_overlap:
             return inf
         advanced_at = max(each.advanced_at(call.deadline) for each in requests)
         used = [each.call.subchannel for each in racers]
@@ -210,10 +215,14 @@ class Race:
             return now
         silent_since = max(advanced_at, racers[-1].sent_at)
         recheck_at = min(self._report_stall(silent_since, now), now + PROMPT_SECONDS)
-        if self._not_before == inf or self._delay == inf:
+        is_final = self._not_before == inf or call.deadline - now < MIN_ATTEMPT_SECONDS
+        if self._is_login:
+            if not self._is_stuck(racers[-1], now):
+                return recheck_at
+            if is_final:  # its request outlasts its deadline, and would block the next login
+                self._give_up_at = now
+        if is_final or self._delay == inf:
             return recheck_at
-        if call.deadline - now < MIN_ATTEMPT_SECONDS:
-            return inf
         if not self._is_approved:
             if now < (due_at := self._retry_at(advanced_at, now)):
                 return min(due_at, recheck_at)
@@ -242,6 +251,24 @@ class Race:
         self._doubted = last
         self._channel.doubt(last.call.subchannel)
         return inf
+
+    def _is_stuck(self, login: Racer, now: float) -> bool:
+        """Apply rule 6, and ask for the evidence that is missing."""
+        channel, own = self._channel, login.call.subchannel
+        is_overdue = now + MIN_ATTEMPT_SECONDS >= login.sent_at + self._delay
+        witnesses = [own]
+        if own.liveness.passed_at >= login.sent_at:
+            has_spare_cpu = own.liveness.latency.last <= PROMPT_SECONDS
+        else:
+            # An older response says little, because a fleet's logins reach one member after another
+            has_spare_cpu = channel.signal.was_prompt_since(max(login.sent_at, now - STALL_SECONDS))
+            if is_overdue:
+                witnesses[:0] = (e for e in channel.pool.current.values() if e is not own)
+        if login is self._doubted and now >= self._sample_at and not (is_overdue and has_spare_cpu):
+            self._sample_at = now + OVERDUE_SECONDS - MIN_ATTEMPT_SECONDS
+            # The first two checks cost etcd a small fraction of the login that they may get past
+            channel.checks.sample(witnesses, is_free=now < login.sent_at + PATIENCE_SECONDS)
+        return is_overdue and has_spare_cpu
 
     def _waiting(self) -> list[Racer]:
         """Return the attempts on connections that the channel has not left since they began."""
@@ -281,8 +308,6 @@ class Race:
             return False
         if not waiting or channel.signal.was_prompt_since(waiting[-1].sent_at):
             return True
-        if self._call.rpc is AUTH_AUTHENTICATE:
-            return False
         # Without a retry, a dropped proposal fails even on a healthy cluster
         return (self._is_proposal and len(used) == 1) or channel.budget.allows(now)
 

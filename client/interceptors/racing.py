@@ -7,6 +7,7 @@ that is safe to duplicate continues in race.py.
 from math import inf
 from typing import Any
 
+from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..error_handler.request_kinds import pick_info_of
 from ..liveness.limits import STALL_SECONDS
 from ..runtime.flow import Flow
@@ -76,3 +77,12 @@ class RacingInterceptor(Interceptor):
             first = Racer(call, flow)
             first.request, first.sent_at, first.wake_at = outcome, call.sent_at or call.started, inf
         return (yield from Race(self._parts, first, proceed, headers, request).run())
+
+
+class LoginRacingInterceptor(RacingInterceptor):
+    """Races only logins, for the policies that race no calls. All calls wait for a login."""
+
+    def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
+        if call.rpc is AUTH_AUTHENTICATE and call.target is None:
+            return self._first_attempt(call, proceed)
+        return self._in_sequence(call, proceed)

@@ -206,12 +206,13 @@ class Monitor[C: Connection]:
             state.eject_at = now
 
     def _responded(self, state: Liveness, sent_at: float, now: float, *, has_quorum: bool) -> None:
-        if state.is_ejected and now - sent_at > PROMPT_SECONDS and self._passed_at > sent_at:
-            return  # it is still slower than the others
         state.latency.add(now - sent_at, now)
-        self._reached_at = max(self._reached_at, sent_at)
         if has_quorum:
             state.passed_at = max(state.passed_at, sent_at)
+        if state.is_ejected and now - sent_at > PROMPT_SECONDS and self._passed_at > sent_at:
+            return  # it is still slower than the others
+        self._reached_at = max(self._reached_at, sent_at)
+        if has_quorum:
             self._passed_at = max(self._passed_at, sent_at)
             if sent_at > state.checking_since:  # a proxy may have sent the check to a hung member
                 state.checking_since = inf

@@ -8,18 +8,25 @@ from typing import Any, Final
 from ...protos import rpcs
 from ...protos.rpc import Rpc
 from ..error_handler.request_kinds import reads_only
-from .limits import OVERDUE_SECONDS, PATIENCE_SECONDS, TRIAL_SECONDS
+from .limits import OVERDUE_SECONDS, PATIENCE_SECONDS, PROMPT_SECONDS, STALL_SECONDS
 
 EXPENSIVE_SHARE: Final = 0.25
 """The share of its timeout that an expensive request gets, if that exceeds ``PATIENCE_SECONDS``."""
 
 
-def overdue_after(rpc: Rpc[Any, Any], timeout: float, share: float, *, is_expensive: bool) -> float:
+def overdue_after(timeout: float, share: float, *, is_expensive: bool) -> float:
     """Return the seconds without progress, which are at most ``share`` of the timeout."""
     seconds = max(PATIENCE_SECONDS, EXPENSIVE_SHARE * timeout) if is_expensive else OVERDUE_SECONDS
-    if rpc is rpcs.AUTH_AUTHENTICATE:  # other calls may be waiting for it
-        seconds = min(seconds, TRIAL_SECONDS / 2)
     return min(seconds, share * timeout)
+
+
+def login_overdue_after(timeout: float, share: float) -> float:
+    """Return the seconds after which the check of a stalled login's member is overdue too.
+
+    If the policy races calls, the call that waits must still have time for a second login.
+    """
+    seconds = STALL_SECONDS + OVERDUE_SECONDS
+    return min(seconds, max(timeout, OVERDUE_SECONDS) - PROMPT_SECONDS) if share < 1.0 else seconds
 
 
 def is_expensive(rpc: Rpc[Any, Any], request: Any) -> bool:

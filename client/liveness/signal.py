@@ -11,13 +11,14 @@ class Peak:
     Time alone does not lower it, because a quiet client may get no other sample during an overload.
     """
 
-    __slots__ = ("_held_until", "seconds")
+    __slots__ = ("_held_until", "last", "seconds")
 
     def __init__(self) -> None:
-        self.seconds = 0.0
+        self.seconds = self.last = 0.0
         self._held_until = -inf
 
     def add(self, seconds: float, now: float) -> None:
+        self.last = seconds
         if seconds >= self.seconds or now > self._held_until:
             self.seconds, self._held_until = seconds, now + PATIENCE_SECONDS
 
