@@ -496,8 +496,7 @@ BUGS = {
     "a_slow_login_counts_as_stuck": Bug(
         "load.logins",
         all_of(suffers("overload", variant="restart", seconds=8), lambda plan, _: plan.user),
-        returning("client.auth.login_check.LoginChecks.is_stuck", value=True),
-        returning("client.auth.login_check.LoginChecks.examine", value=None),
+        returning("client.interceptors.race.Race._is_stuck", value=True),
         *without_a_budget,
         seeds=OVERLOAD_SEEDS,
     ),

@@ -7,7 +7,6 @@ import pytest
 
 from etcd_pinwheel import Client, EtcdError, NotSent, Unauthenticated
 from etcd_pinwheel.client.auth.login import RESPONSE_SECONDS
-from etcd_pinwheel.client.channel.checks import Checks
 from etcd_pinwheel.server_stub.simulation import load_balancer
 from etcd_pinwheel.testing import Capacity
 from tests.support.faults.kinds import PAUSE
@@ -142,9 +141,10 @@ async def test_each_client_logs_in_once_after_all_tokens_are_lost(
     [
         ("grpc_balancer", {}),
         ("grpc_balancer", {"balancer": "round_robin"}),
+        ("grpc_balancer", {"balancer": "pinned_multi"}),
         (None, {"balancer": "pinned_single", "keepalive_time": None}),
     ],
-    ids=["proxy", "proxy-historical", "no pings"],
+    ids=["proxy", "proxy-historical", "proxy-pinned", "no pings"],
 )
 async def test_a_login_escapes_a_hung_member(cluster, connect, route, settings):
     async def first_response(etcd):
@@ -163,17 +163,11 @@ async def test_a_login_escapes_a_hung_member(cluster, connect, route, settings):
     member.resume()
 
 
-@pytest.mark.parametrize(
-    ("hung_logins", "round_trip", "seconds"),
-    [(1, 0, 1.2), (2, 0, 2.2), (3, 0, 4.4), (1, 0.15, 1.7)],
-)
-async def test_checks_do_not_delay_the_retries_of_a_login_behind_a_proxy(
-    cluster, connect, monkeypatch, hung_logins, round_trip, seconds
+@pytest.mark.sampled(cases=2)
+@pytest.mark.parametrize(("hung_logins", "round_trip"), [(1, 0), (2, 0), (3, 0), (1, 0.15)])
+async def test_each_hung_login_behind_a_proxy_is_repeated_once(
+    cluster, connect, monkeypatch, policy, hung_logins, round_trip
 ):
-    def check_quorum(_checks, _connection, timeout, then):
-        checks.append(passes := len(checks) % 2 == 1 and round_trip < timeout)
-        asyncio.get_running_loop().call_later(round_trip if passes else timeout, then, passes)
-
     async def choose(request):
         if is_login := request.path.endswith("/Authenticate"):
             logins.append(request)
@@ -182,16 +176,14 @@ async def test_checks_do_not_delay_the_retries_of_a_login_behind_a_proxy(
 
     await enable_auth(cluster)
     proxy, hung, leader = cluster.grpc_balancer(), followers(cluster)[0], cluster.leader()
-    logins, checks, forward = [], [], proxy._forward
+    logins, forward = [], proxy._forward
     cluster.delay(cluster.app, proxy, round_trip / 2)
-    monkeypatch.setattr(Checks, "_check_quorum", check_quorum)
-    forget_token(etcd := await warm(connect(proxy.endpoint, **ROOT)))
+    forget_token(etcd := await warm(connect(proxy.endpoint, **ROOT, balancer=policy)))
     monkeypatch.setattr(proxy, "_forward", choose)
     hung.pause()
-    async with asyncio.timeout(seconds):
+    async with asyncio.timeout(1.65 * hung_logins + 4 * round_trip + PROMPT):
         await etcd.get("k")
     assert len(logins) == hung_logins + 1
-    assert checks == [False, True] * hung_logins, "each hung login gets one round of checks"
 
 
 @pytest.mark.parametrize("round_trip", [0, 0.06])

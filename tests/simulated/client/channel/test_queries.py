@@ -102,9 +102,7 @@ async def test_a_rejected_token_does_not_pass_for_a_quorum(cluster, connect):
 
     async def has_quorum():
         subchannel = channel.pool.current[member.client_url]
-        channel.checks.start(
-            lambda each: check_quorum(each, False), subchannel, results.put_nowait, str, 0.5
-        )
+        channel.checks.start(check_quorum, subchannel, results.put_nowait, str, 0.5)
         return (await results.get()).has_leader
 
     assert await has_quorum()

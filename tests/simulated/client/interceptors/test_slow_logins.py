@@ -1,13 +1,16 @@
 """A login that takes longer than the call that starts it."""
 
 import asyncio
+import math
 from contextlib import AsyncExitStack, suppress
 from contextvars import ContextVar
 
 import pytest
 
 from etcd_pinwheel import AsyncClient, CallError, NoLeader, NotSent
+from etcd_pinwheel.client.auth.login import LOGIN_SECONDS
 from etcd_pinwheel.client.interceptors import Interceptor
+from etcd_pinwheel.client.liveness.limits import TRIAL_SECONDS
 from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE
 from etcd_pinwheel.testing import simulate
 from tests.support.client.interceptors import interceptor
@@ -117,3 +120,26 @@ def test_racing_attempts_with_one_old_token_do_not_blame_the_password(tmp_path):
     flags = [f"--auth-token=jwt,sign-method=HS256,priv-key={key},ttl=1h"]
     for seed in range(3):
         assert {type(each) for each in simulate(scenario, seed=seed, flags=flags)} == {NotSent}
+
+
+@simulated(size=1)
+async def test_a_login_that_is_stuck_after_its_deadline_makes_way(
+    cluster, connect, monkeypatch, policy
+):
+    async def drop_the_first_login(request):
+        if request.path.endswith("/Authenticate") and not dropped:
+            dropped.append(request)
+            member.pause()
+            await asyncio.sleep(math.inf)
+        await forward(request)
+
+    await enable_auth(cluster)
+    proxy, member, dropped = cluster.grpc_balancer(), cluster.leader(), []
+    forward = proxy._forward
+    monkeypatch.setattr(proxy, "_forward", drop_the_first_login)
+    etcd = connect(proxy.endpoint, **ROOT, balancer=policy)
+    with pytest.raises(NotSent):
+        await etcd.get("k", timeout=1)
+    await asyncio.sleep(LOGIN_SECONDS)
+    member.resume()
+    assert await etcd.get("k", timeout=TRIAL_SECONDS) is None
