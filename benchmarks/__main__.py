@@ -13,6 +13,7 @@ SECTIONS: Final = {
     "Client": {
         "failover": "Failed and slow requests of each policy during faults",
         "client.scoreboard": "The default policy versus round robin in simulated faults",
+        "client.mechanisms": "The scoreboard without each mechanism of the default policy",
         "client.availability": "The default policy in the scenarios of examples/scenarios",
         "client.overload": "A fleet's recovery from cluster-wide faults, versus clientv3",
         "client.throughput": "CPU time per request and throughput, versus other clients",

@@ -28,6 +28,9 @@ from .selection import SLOW_SECONDS, Member, Selector, in_zone
 class Router:
     """The implementation of :class:`.HealthAware`."""
 
+    is_slow = False
+    """Whether the whole cluster is slow."""
+
     def __init__(self, random: Random, options: HealthAwareOptions) -> None:
         self._random = random
         self._is_leader_aware = options.leader_aware
@@ -37,8 +40,6 @@ class Router:
         self._connected: list[Member] = []
         self._leader: Member | None = None
         self._stream_host: Member | None = None
-        self.is_slow = False
-        """Whether the whole cluster is slow."""
 
     # Events
 

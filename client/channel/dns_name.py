@@ -86,7 +86,7 @@ class DnsName:
         self._has_dialed = False
         """Whether a connection attempt has begun since the latest lookup started."""
         self._is_suspect = False
-        """Whether that was a candidate connection, which means that no connection serves."""
+        """Whether a member has been silent since then."""
         self._is_resolving = False
         """Whether a lookup is in flight. There is at most one, because it holds a thread."""
         self._looked_up_at = -inf
@@ -105,8 +105,11 @@ class DnsName:
     def dial(self, subchannel: Subchannel) -> tuple[Address, ...]:
         """Record a connection attempt to a member, and return the member's known addresses."""
         self._has_dialed = True
-        self._is_suspect |= subchannel.state is State.SPARE
         return self.members.get(subchannel.url, ())
+
+    def suspect(self) -> None:
+        """Look the name up soon, because a silent member may have been replaced."""
+        self._has_dialed = self._is_suspect = True
 
     # Lookups
 

@@ -25,6 +25,7 @@ from ..liveness.limits import (
     CHECK_SECONDS,
     OVERDUE_SECONDS,
     PATIENCE_SECONDS,
+    PROXY_TRIES,
     STALL_SECONDS,
     TRIAL_SECONDS,
 )
@@ -37,8 +38,6 @@ from .cluster_guard import ClusterGuard
 from .pool import Pool
 from .subchannel import State, Subchannel
 
-MAX_MISSES: Final = 5
-"""If a load balancer chooses among three members at random, 0.4% of the clients miss that often."""
 MAX_DIAL_SECONDS: Final = 3 * CHECK_SECONDS
 
 
@@ -111,7 +110,7 @@ class Spare:
         current = next(iter(self._pool.current.values()), None)
         if current is None or current.state is not State.READY or current.has_proxy:
             return inf
-        if self._misses == MAX_MISSES:
+        if self._misses == PROXY_TRIES:
             return inf
         if now < (due_at := self._dialed_at + self._delay(OVERDUE_SECONDS)):
             return due_at
@@ -128,7 +127,7 @@ class Spare:
 
     def _listed(self, is_one_member: bool) -> None:
         with self._dispatcher.lock:
-            self._misses, self._dialed_at = MAX_MISSES if is_one_member else 0, -inf
+            self._misses, self._dialed_at = PROXY_TRIES if is_one_member else 0, -inf
         self._dispatcher.run()
 
     def _poll_trial(self, reached: set[int | str], now: float) -> float:
@@ -143,7 +142,7 @@ class Spare:
             return inf
         if spare := self.connection:
             reached = reached | {spare.member_id}
-        may_reach_more = len(reached) == 1 and self._misses != MAX_MISSES
+        may_reach_more = len(reached) == 1 and self._misses != PROXY_TRIES
         since = self._monitor.searching_since
         if not since <= self._dialed_at <= now:
             self._dialed_at, self._dials, self._is_busy = since, 0, self._budget.is_busy

@@ -60,6 +60,8 @@ class Supervisor:
             return
         self.monitor.suspect(subchannel.liveness, now, now)
         self.monitor.search(now, now + seconds_left)
+        if name := self._pool.resolver.names.get(subchannel.endpoint.url):
+            name.suspect()
         if subchannel.liveness.is_ejected and not self.monitor.is_in_doubt:
             self._dispatcher.defer(self._pool.drain, subchannel)  # it was their last resort
 

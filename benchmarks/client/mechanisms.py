@@ -1,0 +1,136 @@
+"""Switch each mechanism of the default policy off in turn, and show what gets worse.
+
+Each mechanism names the scoreboard cells that it is there for. The exit code is 1 if one of them
+improves none of its cells. Delete that mechanism and run again, because two mechanisms that cover
+each other both look useless.
+"""
+
+import argparse
+import os
+import sys
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from functools import partial
+from math import inf
+from typing import Any, Final, NamedTuple
+from unittest.mock import patch
+
+from etcd_pinwheel.balancers import GoingAway
+from etcd_pinwheel.balancers.health_aware import HealthAware, leader, router, selection
+from etcd_pinwheel.benchmarks.scoreboard.cells import select
+from etcd_pinwheel.benchmarks.scoreboard.report import difference_lines
+from etcd_pinwheel.benchmarks.scoreboard.run import run_cells
+from etcd_pinwheel.benchmarks.scoreboard.scores import differences
+from etcd_pinwheel.client.channel import checks, spare
+from etcd_pinwheel.client.channel.subchannel import Subchannel
+from etcd_pinwheel.client.interceptors import pick
+from etcd_pinwheel.client.interceptors.race import Race
+from etcd_pinwheel.client.lease.keep_alive import KeepAliveMachine
+from etcd_pinwheel.client.liveness.budget import Budget
+from etcd_pinwheel.client.liveness.hedges import Hedges
+from etcd_pinwheel.client.liveness.monitor import Monitor
+from etcd_pinwheel.client.liveness.signal import Signal
+from etcd_pinwheel.client.watch.heartbeat import Heartbeat
+from etcd_pinwheel.protos import errors
+
+
+class Mechanism(NamedTuple):
+    """The attribute that implements a mechanism, its replacement, and the cells that need it."""
+
+    owner: object
+    attribute: str
+    replacement: object
+    cells: tuple[str, ...]
+
+
+def _returning(value: object) -> Callable[..., Any]:
+    return lambda *_, **__: value
+
+
+def _ignoring_goaway(balancer: HealthAware, event: Any, now: float) -> Any:
+    return () if isinstance(event, GoingAway) else _update_for(balancer, event, now)
+
+
+_update_for: Final = HealthAware.update_for
+_NOTHING: Final = _returning(None)
+_NEVER: Final = _returning(inf)
+_NO: Final = _returning(False)
+_YES: Final = _returning(True)
+_STARVED: Final = ("fleet, saturated", "fleet, one 2s pause")
+
+MECHANISMS: Final = {
+    # Routing
+    "writes to the leader": Mechanism(leader.LeaderTracker, "found", _NOTHING, ("hung follower",)),
+    "avoiding a slow leader": Mechanism(
+        router, "_is_prompt", _YES, ("leader quota", "to the leader")
+    ),
+    "even load while slow": Mechanism(
+        router.Router, "is_slow", property(_NO, _NOTHING), ("fleet, saturated", "fleet, quota")
+    ),
+    "latency window": Mechanism(selection, "WINDOW_RATIO", inf, ("far leader",)),
+    "latency trials": Mechanism(
+        selection, "PICKS_PER_TRIAL", inf, ("far leader", "pauses 1-4s, any")
+    ),
+    "leaving a stopping member": Mechanism(
+        HealthAware, "update_for", _ignoring_goaway, ("rolling restart",)
+    ),
+    "staying during a transfer": Mechanism(
+        pick, "PROPOSAL_DROPPED", errors.CORRUPT, ("leader transfers", "leader moves")
+    ),
+    # The monitor
+    "held writes": Mechanism(Monitor, "holds_writes", _NO, ("paused leader",)),
+    "doubt after a disconnect": Mechanism(Monitor, "lost", _NOTHING, ("killed leader",)),
+    "routine checks": Mechanism(Monitor, "_advance_routine", _NEVER, ("idle watch, lagging",)),
+    "budget": Mechanism(Budget, "allows", _YES, _STARVED),
+    "limits that follow the latency": Mechanism(Signal, "limit", lambda _, least: least, _STARVED),
+    "patience with pings": Mechanism(Subchannel, "may_close", _YES, ("fleet, freeze",)),
+    "quick checks behind a proxy": Mechanism(checks, "PROXY_TRIES", 1, ("gRPC proxy",)),
+    # The spare connection
+    "standby": Mechanism(spare.Spare, "_poll_standby", _NEVER, ("fleet, one 2s pause, 1 address",)),
+    "trial connections": Mechanism(spare.Spare, "_poll_trial", _NEVER, ("NAT drop",)),
+    # Races
+    "hedges": Mechanism(Hedges, "spend", _NO, ("hung follower", "flapping follower")),
+    "raced retries": Mechanism(Race, "_may_race", _NO, ("hung follower, quiet", "hung, 1 address")),
+    "doubt after a stalled call": Mechanism(
+        Race, "_report_stall", _NEVER, ("hung follower, quiet", "hung, 1 address")
+    ),
+    # Streams
+    "watch heartbeats": Mechanism(Heartbeat, "_ask", Heartbeat.rest, ("idle watch, hung",)),
+    "lease rivals": Mechanism(
+        KeepAliveMachine, "_race_at", _NEVER, ("lease, freeze", "gRPC proxy, hung")
+    ),
+}
+
+
+def without(name: str) -> AbstractContextManager[object]:
+    """Switch a mechanism off."""
+    owner, attribute, replacement, _ = MECHANISMS[name]
+    return patch.object(owner, attribute, replacement)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("names", nargs="*", choices=list(MECHANISMS), metavar="MECHANISM")
+    parser.add_argument("--only", action="append", help="other cells or groups of the scoreboard")
+    parser.add_argument("--seeds", type=int, default=3)
+    options = parser.parse_args()
+    run = partial(
+        run_cells,
+        settings={},
+        seeds=range(1, options.seeds + 1),
+        baseline=False,
+        jobs=os.process_cpu_count() or 1,
+    )
+    useless = []
+    for name in options.names or MECHANISMS:
+        cells = select(options.only or MECHANISMS[name].cells)
+        changes = list(differences(run(cells), run(cells, patch=partial(without, name))))
+        print(f"\nWithout {name}:", *difference_lines(changes), sep="\n", flush=True)
+        if not any(each.is_worse for each in changes):
+            useless.append(name)
+    print(f"\nMechanisms that improve none of their cells: {', '.join(useless) or 'none'}")
+    return int(bool(useless))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
