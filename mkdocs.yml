@@ -99,8 +99,7 @@ nav:
       - Simulation: client/simulation.md
   - Load balancing:
       - load-balancing/index.md
-      - Routing: load-balancing/health-aware.md
-      - Health checks and failover: load-balancing/failover.md
+      - The default policy: load-balancing/health-aware.md
       - DNS names and load balancers: load-balancing/one-address.md
       - Consistency safeguards: load-balancing/safeguards.md
       - clientv3 balancers: load-balancing/clientv3.md

@@ -76,7 +76,7 @@ RULES = {
     # load-balancing/safeguards.md
     "safety.monotonic": "A serializable read is no older than what the client has seen.",
     "safety.cluster": "A member of another cluster serves no call.",
-    # load-balancing/failover.md and load-balancing/health-aware.md
+    # load-balancing/health-aware.md and load-balancing/health-aware.md
     "liveness.call": "Calls succeed while a member is usable.",
     "liveness.watch": "Events arrive while a member is usable.",
     "liveness.maintenance": "A rolling restart or leader transfer fails only writes in flight.",
