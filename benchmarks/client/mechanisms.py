@@ -40,7 +40,7 @@ class Mechanism(NamedTuple):
     owner: object
     attribute: str
     replacement: object
-    cells: tuple[str, ...]
+    cells: list[str]
 
 
 def _returning(value: object) -> Callable[..., Any]:
@@ -56,48 +56,74 @@ _NOTHING: Final = _returning(None)
 _NEVER: Final = _returning(inf)
 _NO: Final = _returning(False)
 _YES: Final = _returning(True)
-_STARVED: Final = ("fleet, saturated", "fleet, one 2s pause")
 
 MECHANISMS: Final = {
     # Routing
-    "writes to the leader": Mechanism(leader.LeaderTracker, "found", _NOTHING, ("hung follower",)),
+    "writes to the leader": Mechanism(
+        leader.LeaderTracker, "found", _NOTHING, ["hung follower, quiet", "password, hung follower"]
+    ),
     "avoiding a slow leader": Mechanism(
-        router, "_is_prompt", _YES, ("leader quota", "to the leader")
+        router,
+        "_is_prompt",
+        _YES,
+        [
+            "fleet, leader quota 200/1000ms",
+            "256 KiB, 64 KiB/s to the leader",
+            "leader quota 100/1000ms rtt120",
+        ],
     ),
     "even load while slow": Mechanism(
-        router.Router, "is_slow", property(_NO, _NOTHING), ("fleet, saturated", "fleet, quota")
+        router.Router,
+        "is_slow",
+        property(_NO, _NOTHING),
+        ["fleet, saturated", "fleet, quota 100/1000ms"],
     ),
-    "latency window": Mechanism(selection, "WINDOW_RATIO", inf, ("far leader",)),
+    "latency window": Mechanism(selection, "WINDOW_RATIO", inf, ["far leader"]),
     "latency trials": Mechanism(
-        selection, "PICKS_PER_TRIAL", inf, ("far leader", "pauses 1-4s, any")
+        selection, "PICKS_PER_TRIAL", inf, ["far leader, nearest member slows", "flapping follower"]
     ),
     "leaving a stopping member": Mechanism(
-        HealthAware, "update_for", _ignoring_goaway, ("rolling restart",)
+        HealthAware,
+        "update_for",
+        _ignoring_goaway,
+        ["idle watch, rolling restart", "stopped leader"],
     ),
     "staying during a transfer": Mechanism(
-        pick, "PROPOSAL_DROPPED", errors.CORRUPT, ("leader transfers", "leader moves")
+        pick,
+        "PROPOSAL_DROPPED",
+        errors.CORRUPT,
+        ["leader transfers", "leader moves every 2s, rtt100"],
     ),
     # The monitor
-    "held writes": Mechanism(Monitor, "holds_writes", _NO, ("paused leader",)),
-    "doubt after a disconnect": Mechanism(Monitor, "lost", _NOTHING, ("killed leader",)),
-    "routine checks": Mechanism(Monitor, "_advance_routine", _NEVER, ("idle watch, lagging",)),
-    "budget": Mechanism(Budget, "allows", _YES, _STARVED),
-    "limits that follow the latency": Mechanism(Signal, "limit", lambda _, least: least, _STARVED),
-    "patience with pings": Mechanism(Subchannel, "may_close", _YES, ("fleet, freeze",)),
-    "quick checks behind a proxy": Mechanism(checks, "PROXY_TRIES", 1, ("gRPC proxy",)),
+    "held writes": Mechanism(Monitor, "holds_writes", _NO, ["paused leader"]),
+    "doubt after a disconnect": Mechanism(
+        Monitor, "lost", _NOTHING, ["killed leader", "killed leader, quiet"]
+    ),
+    "routine checks": Mechanism(Monitor, "_advance_routine", _NEVER, ["idle watch, lagging"]),
+    "budget": Mechanism(Budget, "allows", _YES, ["fleet, saturated"]),
+    "limits that follow the latency": Mechanism(
+        Signal, "limit", lambda _, least: least, ["fleet, saturated"]
+    ),
+    "patience with pings": Mechanism(Subchannel, "may_close", _YES, ["fleet, freeze 10s"]),
+    "quick checks behind a proxy": Mechanism(
+        checks, "PROXY_TRIES", 1, ["gRPC proxy, hung follower", "gRPC proxy, idle watch, hung"]
+    ),
     # The spare connection
-    "standby": Mechanism(spare.Spare, "_poll_standby", _NEVER, ("fleet, one 2s pause, 1 address",)),
-    "trial connections": Mechanism(spare.Spare, "_poll_trial", _NEVER, ("NAT drop",)),
+    "standby": Mechanism(spare.Spare, "_poll_standby", _NEVER, ["fleet, one 2s pause, 1 address"]),
+    "trial connections": Mechanism(spare.Spare, "_poll_trial", _NEVER, ["NAT drop"]),
     # Races
-    "hedges": Mechanism(Hedges, "spend", _NO, ("hung follower", "flapping follower")),
-    "raced retries": Mechanism(Race, "_may_race", _NO, ("hung follower, quiet", "hung, 1 address")),
+    "hedges": Mechanism(Hedges, "spend", _NO, ["hung follower", "flapping follower"]),
+    "raced retries": Mechanism(Race, "_may_race", _NO, ["hung follower, quiet"]),
     "doubt after a stalled call": Mechanism(
-        Race, "_report_stall", _NEVER, ("hung follower, quiet", "hung, 1 address")
+        Race, "_report_stall", _NEVER, ["hung follower, quiet", "hung, 1 address, quiet"]
     ),
     # Streams
-    "watch heartbeats": Mechanism(Heartbeat, "_ask", Heartbeat.rest, ("idle watch, hung",)),
+    "watch heartbeats": Mechanism(Heartbeat, "_ask", Heartbeat.rest, ["idle watch, hung"]),
     "lease rivals": Mechanism(
-        KeepAliveMachine, "_race_at", _NEVER, ("lease, freeze", "gRPC proxy, hung")
+        KeepAliveMachine,
+        "_race_at",
+        _NEVER,
+        ["lease, freeze, hung", "gRPC proxy, idle watch, hung", "gRPC proxy, hung follower"],
     ),
 }
 
@@ -123,7 +149,8 @@ def main() -> int:
     )
     useless = []
     for name in options.names or MECHANISMS:
-        cells = select(options.only or MECHANISMS[name].cells)
+        own = MECHANISMS[name].cells
+        cells = select(options.only) if options.only else [e for e in select(own) if e.name in own]
         changes = list(differences(run(cells), run(cells, patch=partial(without, name))))
         print(f"\nWithout {name}:", *difference_lines(changes), sep="\n", flush=True)
         if not any(each.is_worse for each in changes):
