@@ -83,6 +83,8 @@ def test_a_thousand_changes_of_endpoints_leave_nothing_behind(policy: str) -> No
         driver.done(driver.open_picks.pop())
     driver.connect_all()
     assert driver.wanted == driver.connected == {A}
+    for need in [*Consistency] * 2:  # a policy may cache its last candidates
+        assert driver.picked(need) == A
     assert set(driver.balancer.standings(driver.now)) == {A}
     assert {each for each in references(driver) if isinstance(each, str) and "://" in each} == {A}
 
@@ -146,7 +148,6 @@ def call(driver: Driver, works: set[str], cause: Cause) -> str:
         ("pinned_multi", range(300, 301)),  # all: no error moves the pin
         ("pinned_single", range(1, 40)),  # one per switch, and again after a tick
         ("round_robin", range(200, 201)),  # two thirds
-        ("health_aware", range(1, 10)),  # one or two for each member
     ],
 )
 def test_few_calls_fail_if_one_of_three_members_works(

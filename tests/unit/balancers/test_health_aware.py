@@ -1,267 +1,191 @@
-"""health_aware: picks, and what the outcomes of calls change."""
+"""health_aware: endpoints, ``tried``, options and subclasses."""
 
-from collections import Counter
-from collections.abc import Callable
-from typing import Any
+from dataclasses import replace
+from random import Random
 
 import pytest
 
-from etcd_pinwheel.balancers.api import (
+from etcd_pinwheel.balancers import (
+    Action,
     Connect,
-    Connected,
     Consistency,
     Disconnect,
+    Disconnected,
+    DoneInfo,
     Drain,
     EndpointsChanged,
-    FailedOver,
+    Event,
     Failure,
-    Health,
-    Probe,
-    Probed,
+    GoingAway,
+    HealthAware,
+    HealthAwareOptions,
+    LoadChanged,
+    Safeguards,
 )
+from tests.support.balancers.routing import MEMBERS, READ, STREAM, WRITE, A, B, C, Routing
 
-MakeHarness = Callable[..., Any]
-
-A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
-HEALTHY = Health(serving=True, raft_term=2, applied_index=10)
-NO_RESPONSE = Health(serving=False, reason="Deadline Exceeded", answered=False)
-NO_LEADER = Health(serving=True, has_leader=False)
-LEARNER = Health(serving=True, learner=True)
-CORRUPT = Health(serving=True, corrupt=True)
+# Endpoints
 
 
-# Picks among healthy members
-
-
-def test_all_endpoints_are_connected_and_probed_later(make_harness: MakeHarness) -> None:
-    harness = make_harness(A, B, connect=False)
-    assert harness.executed == [Connect(A), Connect(B)]
-    harness.send(Connected(A))
-    assert harness.call() == A, "a first connection is used before any probe"
-    harness.send(Connected(B))
-    assert not harness.probes(), "ten thousand clients that start together do not all probe at once"
-    harness.run(5.0)
-    assert not harness.probed, "new connections are load enough"
-    harness.run(5.0)
-    assert {A, B} == set(harness.probed)
-
-
-def test_endpoints_are_added_and_removed(harness: Any) -> None:
-    harness.executed.clear()
-    harness.send(EndpointsChanged((B, "http://d:2379")))
-    connected = [Connect(B), Connect("http://d:2379")]
-    assert harness.executed[:4] == [
-        *connected,
+def test_endpoints_are_added_and_removed():
+    client = Routing()
+    assert client.report(EndpointsChanged((B, "d"))) == [
+        Connect(B),
+        Connect("d"),
         Disconnect(A, graceful=True),
         Disconnect(C, graceful=True),
     ]
-    assert set(harness.shares(50)) == {B}
-    assert set(harness.balancer.standings(harness.now)) == {B, "http://d:2379"}
+    assert set(client.load(READ)) == {B}
+    assert set(client.balancer.standings(client.now)) == {B, "d"}
 
 
-@pytest.mark.parametrize("endpoints", [(A, B), (A, B, C)])
-def test_members_with_similar_latency_share_evenly(
-    make_harness: MakeHarness, endpoints: tuple[str, ...]
-) -> None:
-    harness = make_harness(*endpoints)
-    usual = {A: 0.004, B: 0.005, C: 0.0045}
-    shares: Counter[str] = Counter()
-    for _ in range(1500):
-        picked = harness.balancer.pick(Consistency.QUORUM, harness.now)
-        assert picked is not None
-        harness.now += 0.01
-        harness.balancer.done(picked, None, usual[picked], harness.now)
-        shares[picked] += 1
-    even = 1500 / len(endpoints)
-    assert all(0.85 * even < shares[each] < 1.15 * even for each in endpoints)
+def test_a_request_that_outlasts_its_endpoint_does_not_make_it_look_idle():
+    client = Routing([A, B])
+    client.pick(READ, [B])
+    client.report(EndpointsChanged((B,)))
+    client.report(EndpointsChanged((A, B)))
+    client.connect(A)
+    client.balancer.done_for(A, DoneInfo(READ, Failure.CANCELLED, 0.0), client.now)
+    assert set(client.load(READ, 0.6)) == {A, B}
 
 
-def test_a_member_that_is_much_slower_gets_less_and_is_tried_again(harness: Any) -> None:
-    def shares(slow: float) -> Counter[str]:
-        counted: Counter[str] = Counter()
-        for _ in range(300):
-            picked = harness.balancer.pick(Consistency.QUORUM, harness.now)
-            assert picked is not None
-            harness.now += 0.01
-            harness.balancer.done(picked, None, slow if picked == A else 0.002, harness.now)
-            counted[picked] += 1
-        return counted
-
-    shares(0.05)
-    assert shares(0.05)[A] < 10
-    harness.run(10.0)  # its latency expires, and a probe shows that it is not far away
-    assert shares(0.002)[A] > 60
+def test_streams_leave_a_member_that_is_stopping():
+    assert Routing().report(GoingAway(A)) == [Drain(A)]
 
 
-def test_busy_members_get_fewer_calls(harness: Any) -> None:
-    for endpoint in (A, A, A, B, B, B):
-        others = [each for each in (A, B, C) if each != endpoint]
-        assert harness.balancer.pick(Consistency.QUORUM, harness.now, others) == endpoint
-    picks = [harness.balancer.pick(Consistency.QUORUM, harness.now) for _ in range(3)]
-    assert Counter(picks)[C] >= 1
-    for endpoint in (A, A, A, B, B, B, *picks):
-        assert endpoint is not None
-        harness.balancer.done(endpoint, None, 0.002, harness.now)
-    assert all(each.in_flight == 0 for each in harness.members.by_endpoint.values())
+# Endpoints that were tried
 
 
-def test_a_retry_avoids_endpoints_that_have_failed(make_harness: MakeHarness, harness: Any) -> None:
-    assert {harness.call(tried=[A]) for _ in range(30)} == {B, C}
-    assert {harness.call(tried=[A, B]) for _ in range(30)} == {C}
-    assert {harness.call(tried=[A, B, C]) for _ in range(30)} == {A, B}, (
-        "not the endpoint where it failed last"
-    )
-    assert make_harness(A).call(tried=[A]) == A
+@pytest.mark.parametrize("info", [WRITE, READ, STREAM], ids=lambda each: each.kind.name)
+@pytest.mark.parametrize(
+    ("tried", "expected"),
+    [([A, B], C), ([B, C, A], B), ([A, B, C, A], B), (["removed", C, B, A], C)],
+)
+def test_a_tried_endpoint_is_a_last_resort_and_the_earliest_comes_first(info, tried, expected):
+    client = Routing()
+    client.load(WRITE)
+    assert set(client.load(info, 3, tried=tried)) == {expected}
 
 
-# Failures
+def test_retries_take_turns_even_across_zones():
+    client, tried = Routing(zones={A: "here"}, zone="here"), []
+    for _ in range(9):
+        tried.append(client.pick(READ, tried))
+    assert tried == tried[:3] * 3
+    assert set(tried) == set(MEMBERS)
 
 
-@pytest.mark.parametrize("failure", [Failure.TIMED_OUT, Failure.UNAVAILABLE, Failure.BROKEN])
-def test_two_failures_in_a_row_eject(harness: Any, failure: Failure) -> None:
-    harness.fail_at(A, failure)
-    assert harness.reason(A) == ""
-    harness.health[A] = NO_RESPONSE
-    harness.executed.clear()
-    harness.fail_at(A, failure)
-    assert harness.reason(A) == f"2 calls in a row failed: {failure.name.lower()}"
-    assert Drain(A) in harness.executed
-    assert A not in harness.shares(100)
+def test_a_disconnected_endpoint_is_no_last_resort():
+    client = Routing()
+    client.report(Disconnected(A))
+    assert client.pick(READ, [A, B, C]) == B
 
 
-def test_only_consecutive_failures_count(harness: Any) -> None:
-    for _ in range(20):
-        harness.fail_at(A, Failure.TIMED_OUT)
-        assert harness.call(tried=[B, C]) == A
-    assert harness.reason(A) == ""
+def test_an_extra_attempt_never_goes_to_an_endpoint_that_was_tried():
+    client, hedge = Routing(), replace(READ, is_extra=True)
+    assert client.pick(hedge, [A, B]) == C
+    assert client.pick(hedge, [A, B, C]) is None
 
 
-@pytest.mark.parametrize("failure", [Failure.REFUSED, Failure.CANCELLED])
-def test_rejected_and_canceled_calls_are_not_failures(harness: Any, failure: Failure) -> None:
-    for _ in range(20):
-        harness.fail_at(A, failure)
-    assert harness.reason(A) == ""
+# Options
 
 
-def test_a_short_deadline_is_not_a_failure(harness: Any) -> None:
-    """clientv3 on grpc 1.7 switched on any exceeded deadline, however short."""
-    for _ in range(50):
-        harness.fail_at(A, Failure.TIMED_OUT, seconds=0.02)
-    assert harness.reason(A) == ""
+def test_the_options_become_safeguards():
+    options = {
+        "hedge_ratio": 0.2,
+        "monotonic_reads": "strict",
+        "probe_interval": 7,
+        "stream_check_interval": 0,
+    }
+    balancer = HealthAware(Random(0), HealthAwareOptions(leader_aware=False, **options))
+    assert balancer.safeguards == Safeguards(verify_cluster=True, holds_writes=False, **options)
 
 
-def test_serializable_responses_do_not_clear_failures(harness: Any) -> None:
-    """A member that is partitioned serves only these calls."""
-    harness.fail_at(A, Failure.TIMED_OUT)
-    assert harness.call(need=Consistency.ANY_MEMBER, tried=[B, C]) == A
-    harness.fail_at(A, Failure.TIMED_OUT)
-    assert harness.reason(A).startswith("2 calls")
+@pytest.mark.parametrize(
+    ("option", "value", "message"),
+    [
+        ("probe_intervall", 1, "no option 'probe_intervall'"),
+        ("probe_interval", 0, "probe_interval must be positive"),
+        ("probe_interval", "5 days", "probe_interval"),
+        ("probe_interval", True, "probe_interval must be a number"),
+        ("probe_interval", float("nan"), "probe_interval must be positive and finite"),
+        ("hedge_ratio", 1.5, "hedge_ratio must be at most 1; got 1.5"),
+        ("stream_check_interval", -1, "stream_check_interval must be zero or positive"),
+        ("latency_window", 0, "latency_window must be positive"),
+        ("leader_aware", "no", "leader_aware must be true or false; got 'no'"),
+        ("monotonic_reads", True, "must be one of 'off', 'best_effort', 'strict'; got True"),
+    ],
+)
+def test_an_invalid_option_is_named(option, value, message):
+    with pytest.raises(ValueError, match=message):
+        HealthAwareOptions.of({option: value})
 
 
-def test_failures_eject_only_some_of_the_members(make_harness: MakeHarness, harness: Any) -> None:
-    for endpoint in (A, A, B, B, C, C):
-        harness.fail_at(endpoint, Failure.TIMED_OUT)
-    assert [bool(harness.reason(each)) for each in (A, B, C)] == [True, False, False]
-    alone = make_harness(A)
-    for _ in range(10):
-        alone.fail_at(A, Failure.TIMED_OUT)
-    assert alone.reason(A) == ""
+# Subclasses
 
 
-def test_a_failover_ejects_a_member_until_a_probe_succeeds(harness: Any) -> None:
-    harness.send(FailedOver(A, Failure.UNAVAILABLE))
-    assert A not in harness.shares(50)
-    assert harness.probes() == [Probe(A, 1.0, linearizable=True)]
-    harness.answer(A)
-    assert A in harness.shares(50)
+class Counting(HealthAware):
+    """A subclass that knows only the basic interface."""
+
+    picks = dones = 0
+
+    def pick(self, need, now, tried=()):
+        self.picks += 1
+        return super().pick(need, now, tried)
+
+    def update(self, event, now):
+        assert isinstance(event, Event)
+        return super().update(event, now)
+
+    def done(self, endpoint, failure, seconds, now):
+        self.dones += 1
+        actions = super().done(endpoint, failure, seconds, now)
+        assert all(isinstance(each, Action) for each in actions)
+        return actions
 
 
-# Silent members: hung or behind a black hole
+class AvoidsB(HealthAware):
+    def pick(self, need, now, tried=()):
+        return super().pick(need, now, [B, *tried])
 
 
-def test_a_silent_member_is_ejected_and_probed(harness: Any) -> None:
-    harness.hang(A, 2)
-    for _ in range(40):
-        harness.call(seconds=0.01)
-    assert harness.reason(A).startswith("silent for 0.")
-    assert Drain(A) not in harness.executed, "streams stay until a probe fails"
-    assert harness.probes()[-1] == Probe(A, 1.0, linearizable=True)
-    harness.health[A] = NO_RESPONSE
-    harness.answer(A)
-    assert Drain(A) in harness.executed
-    assert harness.reason(A) == "Deadline Exceeded"
+class ReadsOnly(HealthAware):
+    """A subclass whose ``pick`` calls the request-aware method."""
+
+    def pick(self, need, now, tried=()):
+        return self.pick_for(READ, now, tried)
 
 
-def test_few_calls_are_lost_on_a_member_that_hangs(make_harness: MakeHarness) -> None:
-    """The design allows 1 % of 1500 calls and the concurrent reads: 30 calls."""
-    for seed in range(20):
-        harness = make_harness(A, B, C, seed=seed)
-        harness.health[A] = NO_RESPONSE
-        lost = 0
-        for _ in range(200):  # a call every 5 ms, with a latency of 4 ms
-            picked = harness.balancer.pick(Consistency.QUORUM, harness.now)
-            harness.now += 0.005
-            if picked == A:
-                lost += 1
-            elif picked is not None:
-                harness.execute(harness.balancer.done(picked, None, 0.004, harness.now))
-            for probe in harness.probes():
-                harness.answer(probe.endpoint)
-        assert lost <= 15, f"seed {seed}"
+class IgnoresC(HealthAware):
+    def update(self, event, now):
+        return () if getattr(event, "endpoint", None) == C else super().update(event, now)
 
 
-def test_no_member_counts_as_silent_if_none_responds(harness: Any) -> None:
-    """An election, a stalled event loop, a sleeping laptop: the members are not to blame."""
-    for endpoint in (A, B, C):
-        harness.hang(endpoint, 2)
-    harness.now += 5.0
-    for endpoint in (A, B, C):
-        harness.execute(harness.balancer.done(endpoint, None, 5.0, harness.now))
-    assert [harness.reason(each) for each in (A, B, C)].count("") >= 2
+def test_a_subclass_with_the_basic_methods_sees_every_call_and_routes_alike():
+    client = Routing(make=Counting)
+    client.load(WRITE)
+    assert set(client.load(WRITE)) == {A}
+    assert client.balancer.picks == client.balancer.dones == 50
+    client.report(LoadChanged(is_slow=True))
+    assert set(client.load(WRITE)) == set(MEMBERS)
 
 
-@pytest.mark.parametrize("probe_error", [None, "Deadline Exceeded", "silent proxy"])
-def test_only_a_false_alarm_skips_the_slow_start(harness: Any, probe_error: str | None) -> None:
-    """A failed probe confirms the suspicion, whatever its error message says."""
-    harness.hang(A)
-    while not harness.reason(A):
-        harness.call(seconds=0.01, tried=[A])
-    if probe_error is None:
-        harness.answer(A)
-    else:
-        harness.send(Probed(A, Health(serving=False, reason=probe_error, answered=False)))
-        harness.execute(harness.balancer.done(A, None, 0.3, harness.now))
-    assert harness.reason(A) == ""
-    record = harness.members.by_endpoint[A]
-    in_slow_start = record.health.warm_at > harness.now
-    assert in_slow_start is bool(probe_error)
+@pytest.mark.parametrize(
+    ("make", "readers", "writers"),
+    [(AvoidsB, {A, C}, {A}), (ReadsOnly, {A, B, C}, {A, B, C}), (IgnoresC, {A, B}, {A})],
+)
+def test_an_override_changes_the_picks(make, readers, writers):
+    client = Routing(make=make)
+    client.load(WRITE)
+    assert (set(client.load(READ)), set(client.load(WRITE))) == (readers, writers)
 
 
-def test_a_hung_member_is_found_without_calls(harness: Any) -> None:
-    """With only a stream open, or one call, the next probe finds it."""
-    harness.health[A] = NO_RESPONSE
-    harness.run(7.0)
-    assert harness.reason(A) == "Deadline Exceeded"
-    assert Drain(A) in harness.executed
+def test_a_direct_pick_is_not_taken_for_the_previous_write():
+    client = Routing()
+    client.load(WRITE)
+    assert {client.balancer.pick(Consistency.QUORUM, client.now) for _ in range(9)} == set(MEMBERS)
 
 
-# Status
-
-
-def test_the_status_has_the_start_of_an_ejection_and_the_next_probe(harness: Any) -> None:
-    def times() -> tuple[float | None, float | None]:
-        status = harness.balancer.standings(harness.now)[A]
-        return status.ejected_at, status.probe_at
-
-    assert times() == (None, None)
-    ejected_at = harness.now
-    harness.send(FailedOver(A, Failure.UNAVAILABLE))
-    harness.now += 0.1
-    assert times() == (ejected_at, ejected_at), "the first probe is in flight"
-    harness.send(Probed(A, NO_LEADER))
-    since, probe_at = times()
-    assert since == ejected_at, "a new reason does not restart the ejection"
-    assert probe_at is not None
-    assert probe_at > harness.now
-    harness.run(5.0)
-    assert times() == (None, None)
+@pytest.mark.parametrize(("make", "expected"), [(HealthAware, True), (AvoidsB, False)])
+def test_an_override_keeps_the_configured_urls(make, expected):
+    assert make(Random(0)).balances_addresses is expected
