@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 
 import etcd_pinwheel
+from etcd_pinwheel.balancers import Safeguards
 from tests.support.paths import ROOT
 from tests.support.promises import surface
 from tests.support.promises.breakage import breakage
@@ -30,11 +31,27 @@ REMOVED_OPTIONS = (
     " hold_max forgiven_after slow_start latency_memory max_lag"
 )
 """``HealthAwareOptions`` ignores these with a warning, and its signature omits them."""
+REMOVED_EVENTS = (
+    "CallOverdue CallWaiting CandidateConnected HandshakeCompleted ProposalDropped QuorumChecked"
+    " StreamsChanged"
+)
+REMOVED_ACTIONS = "CheckQuorum CheckStreams CloseCandidates OpenCandidate WakeCalls"
+"""Only ``health_aware`` used these events and actions, for the failover that the channel does."""
+REMOVED_METHODS = "avoids_endpoint", "holds_request"
+"""The channel no longer asks ``HealthAware`` for what it now decides itself."""
 
 
 def released() -> dict[str, Any]:
     record: dict[str, Any] = json.loads(surface.RECORD.read_text("utf-8"))
-    options = record[f"{PACKAGE}.balancers"]["HealthAwareOptions"]
+    balancers = record[f"{PACKAGE}.balancers"]
+    for union, names in {"Event": REMOVED_EVENTS, "Action": REMOVED_ACTIONS}.items():
+        for name in names.split():
+            del balancers[name]
+            alias = f"RequestAware{union}"
+            balancers[alias] = balancers[alias].replace(f" | balancers.{name}", "")
+    for name in REMOVED_METHODS:
+        del balancers["HealthAware"][name]
+    options = balancers["HealthAwareOptions"]
     for name in REMOVED_OPTIONS.split():
         del options[name]
         options["()"] = re.sub(rf", {name}: [^,]+", "", options["()"])
@@ -77,6 +94,17 @@ def test_names_and_signatures_are_kept() -> None:
 @pytest.mark.parametrize("kind", NAME_LISTS)
 def test_listed_names_are_kept(kind: str) -> None:
     assert set(RELEASED[kind]) - set(NAME_LISTS[kind]()) == set()
+
+
+def test_safeguards_only_gained_fields_that_are_off_by_default() -> None:
+    assert Safeguards(True, 0.05, "strict")._asdict() == {
+        "verify_cluster": True,
+        "hedge_ratio": 0.05,
+        "monotonic_reads": "strict",
+        "probe_interval": 0.0,
+        "stream_check_interval": 0.0,
+        "holds_writes": False,
+    }
 
 
 def test_a_change_of_the_package_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
