@@ -44,6 +44,8 @@ class FakeMembersHarness(ClientHarness, StubRuntime):
     ):
         self.members = members or {url: Member() for url in URLS}
         self.served, self.background, self._connecting = [], [], []
+        self.is_electing = False
+        """Whether checks stay in flight, as linearizable reads do during an election."""
         StubRuntime.__init__(self)
         settings = {"cluster_id": cluster_id, "interceptors": interceptors}
         super().__init__(
@@ -87,6 +89,9 @@ class FakeMembersHarness(ClientHarness, StubRuntime):
         self._connecting.append(subchannel)
 
     def spawn(self, flow, then):
+        if self.is_electing:
+            flow.close()
+            return
         now = self.now
         result = self._play(flow, self.background)
         self.now = now  # it ran concurrently

@@ -1,9 +1,8 @@
-"""The counts of writes that the balancer holds while the leader is in doubt."""
+"""The counts of writes that the channel holds while the leader is in doubt."""
 
 import pytest
 
-from etcd_pinwheel import HeldWrites, NotSent
-from etcd_pinwheel.balancers import HealthAware
+from etcd_pinwheel import HeldWrites, NoLeader, NotSent
 from etcd_pinwheel.client.operations import kv
 from tests.support.client.fake_members import URLS, A, FakeMembersHarness, Member
 
@@ -11,7 +10,8 @@ from tests.support.client.fake_members import URLS, A, FakeMembersHarness, Membe
 @pytest.fixture
 def leaderless():
     """Return a client that has lost a connection, in a cluster that cannot confirm its leader."""
-    harness = FakeMembersHarness({url: Member(has_quorum=False) for url in URLS})
+    harness = FakeMembersHarness()
+    harness.is_electing = True
     harness.restart(A, Member(is_up=False))
     return harness
 
@@ -44,13 +44,9 @@ def test_waiting_for_a_connection_is_not_a_hold(policy):
     assert harness.channel.held_writes() == HeldWrites()
 
 
-@pytest.mark.parametrize("is_explicit", [True, False])
-def test_the_status_decides_only_for_a_balancer_without_holds_request(
-    leaderless, monkeypatch, is_explicit
-):
-    if is_explicit:
-        monkeypatch.setattr(HealthAware, "standings", lambda *_: {})
-    else:
-        monkeypatch.delattr(HealthAware, "holds_request")
-    with pytest.raises(NotSent, match="the write was held"):
-        leaderless.run(kv.put, "k", "v")
+def test_a_write_is_not_held_without_a_check_that_could_release_it():
+    harness = FakeMembersHarness({url: Member(has_quorum=False) for url in URLS})
+    harness.restart(A, Member(is_up=False))
+    with pytest.raises(NoLeader):
+        harness.run(kv.put, "k", "v")
+    assert harness.channel.held_writes() == HeldWrites()

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcd_pinwheel import Txn
+from etcd_pinwheel import NoLeader, NotSent, Txn
 from etcd_pinwheel.balancers import (
     Connected,
     Disconnected,
@@ -13,11 +13,12 @@ from etcd_pinwheel.balancers import (
     RequestKind,
 )
 from etcd_pinwheel.client.balancing import BUILT_IN
+from etcd_pinwheel.client.liveness.limits import CHECK_SECONDS
 from etcd_pinwheel.client.operations import kv, lease, members, txn
 from etcd_pinwheel.client.operations.txn import get as get_op
 from etcd_pinwheel.client.operations.txn import put as put_op
 from etcd_pinwheel.protos.rpcs import WATCH_WATCH
-from tests.support.client.fake_members import OURS, A, FakeMembersHarness, Member
+from tests.support.client.fake_members import OURS, A, B, FakeMembersHarness, Member
 
 
 def world_with(make):
@@ -104,3 +105,59 @@ def test_a_pick_that_is_replaced_on_the_instance_is_called():
     harness = world_with(make)
     harness.run(kv.get, "k")
     assert picked == [harness.served[0][0]]
+
+
+class ForwardingWrapper:
+    """A wrapper that forwards what docs/load-balancing/custom.md lists, and nothing else."""
+
+    def __init__(self, random):
+        self.inner = HealthAware(random)
+        self.safeguards = self.inner.safeguards
+
+    def update_for(self, event, now):
+        return self.inner.update_for(event, now)
+
+    def pick_for(self, request, now, tried=()):
+        return self.inner.pick_for(request, now, tried)
+
+    def done_for(self, endpoint, outcome, now):
+        return self.inner.done_for(endpoint, outcome, now)
+
+    def standings(self, now):
+        return self.inner.standings(now)
+
+
+built_in_and_wrapped = pytest.mark.parametrize("make", [HealthAware, ForwardingWrapper])
+
+
+@built_in_and_wrapped
+def test_a_wrapper_gets_the_same_ejections_and_held_writes(make):
+    harness = world_with(make)
+    harness.members[A].has_quorum = False
+    for _ in range(20):
+        harness.run(kv.get, "k")
+        harness.wait(0.05)
+    assert [view.status.eligible for view in harness.channel.view().values()] == [False, True, True]
+    harness.is_electing = True
+    harness.restart(B, Member(is_up=False))
+    with pytest.raises(NotSent, match="the write was held"):
+        harness.run(kv.put, "k", "v")
+
+
+@built_in_and_wrapped
+def test_a_wrappers_checks_and_hedges_share_the_channels_budget(make):
+    harness = world_with(make)
+    for _ in range(50):
+        harness.run(kv.get, "k")
+    assert harness.channel.budget.has_saved(4)
+    for member in harness.members.values():
+        member.has_quorum = False
+    with pytest.raises(NoLeader):
+        harness.run(kv.put, "k", "v")
+    assert not harness.channel.hedges.spend(RequestKind.LINEARIZABLE_READ)
+
+
+@built_in_and_wrapped
+def test_a_wrapper_waits_as_long_for_handshakes_and_pings(make):
+    links = world_with(make).open_links
+    assert {(each.handshake_seconds, each.is_patient) for each in links} == {(CHECK_SECONDS, True)}

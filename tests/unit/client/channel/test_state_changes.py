@@ -13,7 +13,6 @@ from etcd_pinwheel.balancers.api import (
     Connect,
     Connected,
     Disconnected,
-    DoneInfo,
     EndpointsChanged,
     EndpointStatus,
     FailedOver,
@@ -27,10 +26,12 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, has_changed
+from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.client.process.log_queue import Reports
 from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.client.runtime.events import MAX_CHANGES, THROTTLE_SECONDS, Changes
-from tests.support.client.harness import READ, StubRuntime
+from tests.support.client.fake_members import FakeMembersHarness, Member
+from tests.support.client.harness import StubRuntime
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 NOW = 50.0
@@ -214,18 +215,18 @@ def test_a_pin_left_as_unhealthy_is_logged(logged: list[dict[str, Any]]) -> None
     assert channel.view()[A].status.ejections == 1
 
 
-def test_an_ejection_by_failed_calls_is_logged(logged: list[dict[str, Any]]) -> None:
-    channel = begun("health_aware")
-    news(logged)
-    for _ in range(2):
-        link = channel.pick(READ, NOW, [B])
-        assert link is channel.pool.current[A]
-        channel.done(link, DoneInfo(READ, Failure.UNAVAILABLE, 0.001), NOW)
-    (told,) = [each for each in news(logged) if each["event"] == "endpoint_ejected"]
-    assert told["endpoint"] == A
-    assert told["why"].endswith(f": a call on {A} ended: unavailable")
-    assert "in a row failed" in told["why"]
-    view = channel.view()
+def test_an_ejection_and_the_return_are_logged(logged: list[dict[str, Any]]) -> None:
+    harness = FakeMembersHarness({A: Member(has_quorum=False), B: Member()})
+    for has_quorum in (False, True):
+        harness.members[A].has_quorum = has_quorum
+        for _ in range(20):
+            harness.run(kv.get, "k")
+            harness.wait(0.2)
+    ejected, back = [e for e in news(logged) if e["event"].endswith(("ejected", "came_back"))]
+    assert (ejected["event"], ejected["endpoint"]) == ("endpoint_ejected", A)
+    assert ejected["why"].startswith("no leader: ")
+    assert (back["event"], back["endpoint"]) == ("endpoint_came_back", A)
+    view = harness.channel.view()
     assert (view[A].status.ejections, view[B].status.ejections) == (1, 0)
 
 

@@ -8,7 +8,6 @@ from random import Random
 from typing import Any
 
 import pytest
-from etcd_pinwheel.client.error_handler.attempt_timeouts import EARLY_SECONDS
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -31,6 +30,7 @@ from etcd_pinwheel import (
 from etcd_pinwheel.client.config import EXACTLY_ONCE_PREFIX
 from etcd_pinwheel.client.errors import NoSpaceOutcomeUnknown, NoSpaceRefused
 from etcd_pinwheel.client.interceptors.idempotency_keys import IdempotencyKeys
+from etcd_pinwheel.client.liveness.limits import OVERDUE_SECONDS
 from etcd_pinwheel.client.operations import kv, txn
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send
 from etcd_pinwheel.protos import rpcs
@@ -555,6 +555,6 @@ def test_a_write_with_a_late_response_is_resent_early() -> None:
     site.fates = [Fate.LOST_AND_LATE]
     site.do(kv.put, "k", "v", timeout=10.0)
     first, second = site.harness.sent
-    assert first.timeout_seconds - second.timeout_seconds < 2 * EARLY_SECONDS
+    assert first.timeout_seconds - second.timeout_seconds < 2 * OVERDUE_SECONDS
     assert isinstance(second.request, TxnRequest)
     assert first.request == second.request

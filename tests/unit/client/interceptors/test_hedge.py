@@ -3,17 +3,12 @@
 from random import Random
 
 import pytest
-from etcd_pinwheel.balancers.budget import Budget
-from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
 
 from etcd_pinwheel import Interceptor, NotSent, Txn
-from etcd_pinwheel.balancers import RequestKind
 from etcd_pinwheel.client.operations import kv, lease, txn
 from etcd_pinwheel.client.operations.txn import get as get_op
 from etcd_pinwheel.client.operations.txn import put as put_op
 from tests.support.client.fake_members import A, B, C, FakeMembersHarness, Member
-
-READ = RequestKind.LINEARIZABLE_READ
 
 
 def warm(**arguments):
@@ -82,13 +77,6 @@ def test_a_client_with_a_per_attempt_interceptor_hedges():
     assert slowest(warm(interceptors=[PerAttempt()]), kv.get, "k") < 0.05
 
 
-def test_a_read_is_not_hedged_on_an_expired_latency():
-    policy = HedgePolicy(1.0, Budget(Random(0).random))
-    policy.succeeded(READ, 0.001, 1)
-    assert not policy.spend(READ, 60)
-    assert policy.spend(READ, 2)
-
-
 @pytest.mark.parametrize("seed", range(3))
 def test_hedges_and_their_checks_add_at_most_five_percent(seed):
     harness, random = FakeMembersHarness(), Random(seed)
@@ -101,22 +89,10 @@ def test_hedges_and_their_checks_add_at_most_five_percent(seed):
     assert len(harness.background) + len(harness.served) - 1000 > 25
 
 
-@pytest.mark.parametrize(("latency", "delay"), [(0.0005, 0.01), (0.1, 0.3)])
-def test_the_delay_follows_the_latency_but_not_one_stall(latency, delay):
-    policy = HedgePolicy(0.05, Budget(Random(0).random))
-    assert not policy.delays[READ]
-    for now in range(30):
-        policy.succeeded(READ, latency, now + 1)
-    assert policy.delays[READ] == pytest.approx(delay)
-    policy.succeeded(READ, 10.0, 41)
-    assert policy.delays[READ] <= 1.21 * delay
-    assert not policy.delays[RequestKind.SERIALIZABLE_READ]
-
-
 @pytest.mark.parametrize("endpoint_timeout", [0.01, 60])
 def test_a_held_write_waits_for_its_whole_timeout_and_is_not_sent(endpoint_timeout):
     harness = FakeMembersHarness()
-    harness.members[B].has_quorum = False
+    harness.is_electing = True
     for url in (A, C):
         harness.restart(url, Member(is_up=False))
     harness.call.options = harness.call.options._replace(endpoint_timeout=endpoint_timeout)

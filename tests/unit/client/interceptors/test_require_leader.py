@@ -26,14 +26,6 @@ def test_proposals_of_health_aware_require_a_leader(policy, rpc, expected):
     assert harness.sent[0].metadata == expected
 
 
-def test_a_read_requires_a_leader_after_a_slow_response():
-    harness = ClientHarness("health_aware", A)
-    harness.attempt_seconds = 0.4
-    for _ in range(2):
-        harness.script(harness.get(), rpcs.KV_RANGE.reply())
-    assert [each.metadata for each in harness.sent] == [None, REQUIRE_LEADER]
-
-
 def test_the_backoff_stays_short_without_a_leader():
     harness = ClientHarness("health_aware", A)
     with pytest.raises(NoLeader):
