@@ -224,7 +224,7 @@ def test_an_ejection_and_the_return_are_logged(logged: list[dict[str, Any]]) -> 
             harness.wait(0.2)
     ejected, back = [e for e in news(logged) if e["event"].endswith(("ejected", "came_back"))]
     assert (ejected["event"], ejected["endpoint"]) == ("endpoint_ejected", A)
-    assert ejected["why"].startswith("no leader: ")
+    assert ejected["why"].startswith("a request failed: unavailable: ")
     assert (back["event"], back["endpoint"]) == ("endpoint_came_back", A)
     view = harness.channel.view()
     assert (view[A].status.ejections, view[B].status.ejections) == (1, 0)
