@@ -5,6 +5,8 @@ import asyncio
 import pytest
 
 from etcd_pinwheel import NotSent, StaleRead, TimedOut
+from etcd_pinwheel.client.channel.checks import Checks
+from etcd_pinwheel.client.liveness.budget import Budget
 from tests.support.faults.kinds import KILL, SILENT_FAULTS
 from tests.support.faults.simulated import (
     PROMPT,
@@ -109,6 +111,43 @@ async def test_writes_are_held_while_the_only_endpoint_has_no_quorum(cluster, co
     await client.put("k", "v")
     assert await client.get("held") is None
     assert client.held_writes.current == 0 < client.held_writes.total
+
+
+@pytest.mark.sampled(cases=2)
+@pytest.mark.parametrize("is_behind_one_address", [False, True])
+@pytest.mark.parametrize("fault", ["pause", "kill"])
+async def test_a_write_is_held_only_while_a_check_is_in_flight(
+    cluster, connect, monkeypatch, fault, is_behind_one_address
+):
+    def record(checks, check, subchannel, then, *rest):
+        in_flight.add(check)
+        start(checks, check, subchannel, lambda r: (in_flight.discard(check), then(r)), *rest)
+
+    in_flight, start, held = set(), Checks.start, 0
+    monkeypatch.setattr(Checks, "start", record)
+    client = await warm(
+        connect(cluster.load_balancer().endpoint if is_behind_one_address else None)
+    )
+    await asyncio.sleep(3)
+    for member in (cluster.leader(), followers(cluster)[0]):
+        getattr(member, fault)()
+    writes = []
+    for _ in range(100):
+        writes.append(asyncio.create_task(client.put("k", "v", timeout=1)))
+        await asyncio.sleep(0.3)
+        held += client.held_writes.current
+        assert in_flight or not client.held_writes.current
+    await asyncio.gather(*writes, return_exceptions=True)
+    assert held
+
+
+async def test_a_write_is_not_held_for_the_budget(cluster, etcd, monkeypatch):
+    monkeypatch.setattr(Budget, "allows", lambda *_: False)
+    await warm(etcd)
+    followers(cluster)[0].kill()
+    await asyncio.sleep(PROMPT)
+    await etcd.put("k", "v", timeout=PROMPT)
+    assert etcd.held_writes.total == 0
 
 
 async def test_serializable_reads_do_not_go_backward_on_a_partitioned_member(cluster, connect):

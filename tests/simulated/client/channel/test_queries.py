@@ -115,7 +115,7 @@ async def test_a_rejected_token_does_not_pass_for_a_quorum(cluster, connect):
 @simulated
 async def test_the_watch_of_a_restricted_user_leaves_a_partitioned_member(cluster, connect):
     await enable_auth(cluster)
-    etcd = connect(**ALICE, balancer_options={"stream_check_interval": 1})
+    etcd = connect(**ALICE, balancer_options={"probe_interval": 1})
     async with etcd.watch("a", require_leader=False):
         (member,) = streaming(cluster, etcd)
         await cluster.move_leader(next(each for each in cluster if each is not member))

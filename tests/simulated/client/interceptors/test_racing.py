@@ -9,6 +9,7 @@ from tenacity import stop_after_attempt
 
 from etcd_pinwheel import Interceptor, OutcomeUnknown, RetryPolicy, TimedOut
 from etcd_pinwheel.client.interceptors import AttemptFailed, Delivery
+from etcd_pinwheel.client.liveness.budget import Budget
 from etcd_pinwheel.client.transport.http2.calls import UnaryCall
 from etcd_pinwheel.protos import errors
 from tests.support.faults.simulated import (
@@ -62,6 +63,19 @@ def slow_links(cluster, seconds):
         cluster.delay(cluster.app, member, seconds / 2)
 
 
+@pytest.fixture
+def ample_budget(monkeypatch):
+    monkeypatch.setattr(Budget, "allows", lambda *_: True)
+
+
+async def test_a_quiet_client_races_no_read_while_every_member_is_slow(cluster, connect):
+    client, attempts = await observed(connect)
+    slow_links(cluster, 4.5)
+    await client.get("k")
+    assert attempts.ends == [(1, "OK")]
+
+
+@pytest.mark.usefixtures("ample_budget")
 async def test_a_slow_read_wins_against_its_retries(cluster, connect):
     client, attempts = await observed(connect)
     slow_links(cluster, 4.5)
@@ -106,6 +120,7 @@ async def test_a_call_finds_the_only_reachable_member(cluster, connect, retry):
         cluster.heal()
 
 
+@pytest.mark.usefixtures("ample_budget")
 async def test_a_raced_grant_leaves_one_lease_and_a_raced_revocation_succeeds(
     cluster, connect, direct
 ):
@@ -158,6 +173,7 @@ async def test_a_write_that_may_not_be_raced_gets_one_whole_attempt(cluster, con
     assert len(attempts.ends) == 1
 
 
+@pytest.mark.usefixtures("ample_budget")
 async def test_canceling_a_call_cancels_all_of_its_attempts(cluster, connect):
     client, attempts = await observed(connect)
     slow_links(cluster, 4)
