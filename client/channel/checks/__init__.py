@@ -105,17 +105,18 @@ class Checks:
                 return
             self._sampled.add(subchannel := idle[0])
 
-        def then(result: Health | str) -> None:
+        def then(result: Health) -> None:
             with dispatcher.lock:
                 self._sampled.discard(subchannel)
-                if isinstance(result, Health) and result.answered and result.has_leader:
+                if result.answered and result.has_leader:
                     now, state = dispatcher.clock(), subchannel.liveness
                     self._signal.record(sent_at, now)
                     state.latency.add(now - sent_at, now)
                     state.passed_at = max(state.passed_at, sent_at)
             dispatcher.announce()
 
-        self.start(check_quorum, subchannel, then, str, PATIENCE_SECONDS)
+        failed = Health(serving=False, answered=False)
+        self.start(check_quorum, subchannel, then, lambda _: failed, PATIENCE_SECONDS)
 
     def _execute(self, subchannel: Subchannel, step: Step) -> Flow[Any]:
         """Send a check's request, and note which member has responded."""
