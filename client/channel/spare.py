@@ -140,7 +140,8 @@ class Spare:
         ]
         if not open_ones:
             return inf
-        if spare := self.connection:
+        # A member that has never responded may be the spare's
+        if (spare := self.connection) and open_ones[0].member_id:
             reached = reached | {spare.member_id}
         may_reach_more = len(reached) == 1 and self._misses != PROXY_TRIES
         since = self._monitor.searching_since

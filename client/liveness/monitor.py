@@ -182,6 +182,7 @@ class Monitor[C: Connection]:
         self._record_finding(state, health, now)
         if is_probe or is_void:
             return
+        sent_at = max(sent_at, state.retried_at)
         if health.answered and health.has_leader and state.unfit is None:
             if not state.is_ejected:
                 self._signal.record(sent_at, now)

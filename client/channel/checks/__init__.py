@@ -110,8 +110,9 @@ class Checks:
                 self._sampled.discard(subchannel)
                 if result.answered and result.has_leader:
                     now, state = dispatcher.clock(), subchannel.liveness
-                    self._signal.record(sent_at, now)
-                    state.latency.add(now - sent_at, now)
+                    tried_at = max(sent_at, state.retried_at)
+                    self._signal.record(tried_at, now)
+                    state.latency.add(now - tried_at, now)
                     state.passed_at = max(state.passed_at, sent_at)
             dispatcher.announce()
 
@@ -136,6 +137,7 @@ class Checks:
                 if not (tries and is_unanswered(failed)):
                     raise
             step, tries = step._replace(subchannel=subchannel), tries - 1  # not an EarlyCall again
+            subchannel.liveness.retried_at = self._dispatcher.clock()
         with self._dispatcher.lock:
             if header := getattr(response, "header", None):
                 subchannel.observe_member(header.member_id)
