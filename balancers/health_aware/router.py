@@ -1,8 +1,8 @@
 """The members, and the rule for each kind of request.
 
-Writes go to the leader unless they are slow there, because a fleet's writes would keep a starved
-leader from recovering. Streams stay together, so that one check covers them all. Everything else is
-left to selection.py.
+Writes go to the leader. Streams stay together, so that one check covers them all. Everything else is
+left to selection.py. While the whole cluster is slow, all members share the calls evenly, because a
+fleet's writes would keep a starved leader from recovering.
 """
 
 from collections.abc import Sequence
@@ -97,7 +97,7 @@ class Router:
             member = self._host_among(candidates)
         elif self.is_slow:
             member = self._selectors[kind].less_loaded(in_zone(candidates))
-        elif kind is RequestKind.WRITE and leader and leader in candidates and _is_prompt(leader):
+        elif kind is RequestKind.WRITE and leader and leader in candidates:
             member = leader
         else:
             member = self._selectors[kind].choose(candidates, now)
@@ -149,7 +149,3 @@ class Router:
             )
             for endpoint, member in self._members.items()
         }
-
-
-def _is_prompt(leader: Member) -> bool:
-    return leader.latencies[RequestKind.WRITE].seconds <= SLOW_SECONDS

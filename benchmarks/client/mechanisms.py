@@ -3,6 +3,9 @@
 Each mechanism names the scoreboard cells that it is there for. The exit code is 1 if one of them
 improves none of its cells. Delete that mechanism and run again, because two mechanisms that cover
 each other both look useless.
+
+The checks of claims, tokens and the cluster ID guard correctness, so they are not listed. Neither is
+the move away from a stopping member, whose result is the time that the member takes to exit.
 """
 
 import argparse
@@ -15,8 +18,7 @@ from math import inf
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
-from etcd_pinwheel.balancers import GoingAway
-from etcd_pinwheel.balancers.health_aware import HealthAware, leader, router, selection
+from etcd_pinwheel.balancers.health_aware import leader, router, selection
 from etcd_pinwheel.benchmarks.scoreboard.cells import select
 from etcd_pinwheel.benchmarks.scoreboard.report import difference_lines
 from etcd_pinwheel.benchmarks.scoreboard.run import run_cells
@@ -47,11 +49,6 @@ def _returning(value: object) -> Callable[..., Any]:
     return lambda *_, **__: value
 
 
-def _ignoring_goaway(balancer: HealthAware, event: Any, now: float) -> Any:
-    return () if isinstance(event, GoingAway) else _update_for(balancer, event, now)
-
-
-_update_for: Final = HealthAware.update_for
 _NOTHING: Final = _returning(None)
 _NEVER: Final = _returning(inf)
 _NO: Final = _returning(False)
@@ -62,16 +59,6 @@ MECHANISMS: Final = {
     "writes to the leader": Mechanism(
         leader.LeaderTracker, "found", _NOTHING, ["hung follower, quiet", "password, hung follower"]
     ),
-    "avoiding a slow leader": Mechanism(
-        router,
-        "_is_prompt",
-        _YES,
-        [
-            "fleet, leader quota 200/1000ms",
-            "256 KiB, 64 KiB/s to the leader",
-            "leader quota 100/1000ms rtt120",
-        ],
-    ),
     "even load while slow": Mechanism(
         router.Router,
         "is_slow",
@@ -80,19 +67,13 @@ MECHANISMS: Final = {
     ),
     "latency window": Mechanism(selection, "WINDOW_RATIO", inf, ["far leader"]),
     "latency trials": Mechanism(
-        selection, "PICKS_PER_TRIAL", inf, ["far leader, nearest member slows", "flapping follower"]
-    ),
-    "leaving a stopping member": Mechanism(
-        HealthAware,
-        "update_for",
-        _ignoring_goaway,
-        ["idle watch, rolling restart", "stopped leader"],
+        selection, "PICKS_PER_TRIAL", inf, ["far leader, nearest member recovers"]
     ),
     "staying during a transfer": Mechanism(
         pick,
         "PROPOSAL_DROPPED",
         errors.CORRUPT,
-        ["leader transfers", "leader moves every 2s, rtt100"],
+        ["leader transfers, peer rtt100"],
     ),
     # The monitor
     "held writes": Mechanism(Monitor, "holds_writes", _NO, ["paused leader"]),

@@ -155,6 +155,7 @@ _FAILOVER: Final = (
     _busy("killed follower", [inject(Kind.KILL, FOLLOWER, 3)], seconds=6),
     _busy("stopped leader", [inject(Kind.STOP, LEADER)], seconds=6, stops_gracefully=True),
     _busy("leader transfers", [transfers(1)], seconds=6),
+    _busy("leader transfers, peer rtt100", [transfers(1), jitter(0.1, 0.1, peers=True)], seconds=6),
     _busy("rolling restart, 1 address", [ROLLING_RESTART], route=ONE_ADDRESS, **_ROLLING),
     _busy("hung follower, then leader", [inject(Kind.PAUSE, FOLLOWER, 4), after(6, HUNG_LEADER)]),
     _busy("freeze 3s, then hung follower", [freeze(3), after(4, HUNG_FOLLOWER)]),
@@ -204,6 +205,11 @@ _ZONES: Final = (
     _named("named zones, local member returns", [inject(Kind.PAUSE, FOLLOWER, 3)]),
     _far("far leader", serializable_reads=True, seconds=6),
     _far("far leader, nearest member slows", [round_trip(0.1, FOLLOWER)]),
+    _far(
+        "far leader, nearest member recovers",
+        [round_trip(0.02, FOLLOWER), after(1, round_trip(0, FOLLOWER))],
+        serializable_reads=True,
+    ),
 )
 
 _learner = partial(_busy, has_learner=True)

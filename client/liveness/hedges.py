@@ -14,14 +14,15 @@ DELAY_MULTIPLE: Final = 3
 
 
 class Hedges:
-    """The hedging delays of one client. Only savings pay for a hedge, at a price of ``1 / ratio``
+    """The hedging delays of one client. Only savings pay for a hedge, at a price of ``2 / ratio``
     responses."""
 
     __slots__ = ("_budget", "_latencies", "_price", "delays")
 
     def __init__(self, ratio: float, budget: Budget) -> None:
         self._budget = budget
-        self._price = EARNED_PER_RESPONSE / ratio if ratio else inf
+        # A hedge that wins is followed by a check of the member that lost
+        self._price = 2 * EARNED_PER_RESPONSE / ratio if ratio else inf
         self._latencies = [Latency() for _ in RequestKind]
         self.delays = [inf] * len(RequestKind)
         """The seconds after which to hedge, by request kind."""
