@@ -29,13 +29,11 @@ TONES: Final[Mapping[State, Tone]] = {
 }
 
 REASONS: Final = (
-    (re.compile(r"(\d+) calls in a row failed: (\w+)"), "client.failed"),
-    (re.compile(r"failed over: (\w+)"), "client.failed-over"),
-    (re.compile(r"silent for ([\d.]+) s"), "client.silent"),
+    (re.compile(r"a request failed: (\w+)"), "client.failed"),
+    (re.compile(r"no response"), "client.silent"),
     (re.compile(r"no linearizable read: (.+)"), "client.probe-failed"),
     (re.compile(r"no leader"), "client.no-leader"),
     (re.compile(r"a learner"), "client.learner"),
-    (re.compile(r"lagging"), "client.lagging"),
     (re.compile(r"corrupt"), "client.corrupt"),
     (re.compile(r"unhealthy"), "client.unhealthy"),
 )

@@ -1,6 +1,6 @@
 """The routes of the client's reads and writes, with their reasons. No I/O.
 
-The rules for ``health_aware`` follow balancers/selection.py and balancers/leader.py.
+The rules for ``health_aware`` follow balancers/health_aware/router.py.
 """
 
 from collections.abc import Sequence
@@ -45,6 +45,8 @@ class Routing:
     def reads(self) -> Route:
         """Return the route of linearizable reads."""
         eligible = [each for each in self.views if each.status.eligible]
+        if not eligible and self.policy == "health_aware":  # ejected ones are its last resort
+            eligible = [each for each in self.views if each.status.connected]
         if not eligible:
             return Route([], say("client.route-none"))
         if self.policy != "health_aware":

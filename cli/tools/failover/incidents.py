@@ -1,5 +1,6 @@
 """A timeline of the clients' reactions to failures, built from their log events (sans-I/O)."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -32,8 +33,8 @@ def from_event(at: float, client: str, event: str, fields: Mapping[str, Any]) ->
     address = _address_of(fields.get("endpoint"))
     match event:
         case "endpoint_ejected":
-            # Drop the detail about the request that triggered the ejection.
-            reason, _, _ = str(fields.get("why")).partition(": a call on ")
+            # Drop the detail about what triggered the ejection.
+            reason, *_ = re.split(r": (?:a call on|another member) ", str(fields.get("why")))
             what = f"{address} ejected: {reason}"
         case "endpoint_came_back":
             what = f"{address} back in rotation"

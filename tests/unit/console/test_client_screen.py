@@ -40,12 +40,10 @@ def test_the_state_combines_connectivity_and_balancer_status(view, state, why):
 @pytest.mark.parametrize(
     ("reason", "why"),
     [
-        ("2 calls in a row failed: timed_out", ["client.failed", "2", "timed_out"]),
-        ("silent for 0.31 s", ["client.silent", "0.31"]),
-        ("failed over: unavailable", ["client.failed-over", "unavailable"]),
+        ("no response", ["client.silent"]),
+        ("a request failed: unavailable", ["client.failed", "unavailable"]),
         ("no leader", ["client.no-leader"]),
         ("a learner", ["client.learner"]),
-        ("lagging", ["client.lagging"]),
         ("corrupt", ["client.corrupt"]),
         ("unhealthy", ["client.unhealthy"]),
         ("no linearizable read: x", ["client.probe-failed", "x"]),
@@ -97,11 +95,11 @@ def routing(*statuses, **settings):
     views = []
     for name, flags in zip("abc", statuses, strict=False):
         status = EndpointStatus(
-            connected=True,
+            connected=bool(flags),
             eligible="ok" in flags,
             pinned="pinned" in flags,
             leader="leader" in flags,
-            reason="lagging" if "ejected" in flags else "",
+            reason="no response" if "ejected" in flags else "",
         )
         views.append(EndpointView(name, READY, "", 0, 0, 0, status, zone=name))
     return Routing(Config(**settings), views)
@@ -124,7 +122,7 @@ NOT_LEADER_AWARE = {"leader_aware": False}
         (routing("ok", "ejected leader"), "a fastest", "a leader-ejected"),
         (routing("ok", "ok leader", zone="a"), "a zone", "b leader"),
         (routing("ejected", "ok", "ok leader", zone="a"), "bc other-zones", "c leader"),
-        (routing("ok ejected", "ok ejected"), "ab fallback", "ab leader-unknown"),
+        (routing("ejected", "ejected"), "ab fallback", "ab leader-unknown"),
         (routing("", ""), "none", "none"),
         (routing("ok", "ok", balancer_options=NOT_LEADER_AWARE), "ab fastest", "ab like-reads"),
         (routing("ok", "ok", balancer="round_robin", zone="a"), "ab turns", "ab like-reads"),

@@ -1,7 +1,6 @@
 import { many } from './words.js';
 
 const FAILURES = {
-  timed_out: 'timed out',
   unavailable: 'returned UNAVAILABLE',
   not_sent: 'could not be sent',
   broken: 'lost the connection',
@@ -80,13 +79,11 @@ export default {
   'client.is-ejected': 'Ejected',
   'client.is-connecting': 'Connecting',
   'client.is-failing': 'Unreachable',
-  'client.failed': (n, kind) => `${n} consecutive requests ${failed(kind)}.`,
-  'client.failed-over': (kind) => `A request ${failed(kind)} and failed over.`,
-  'client.silent': (seconds) => `No response for ${seconds} s while other members responded.`,
+  'client.failed': (kind) => `A request ${failed(kind)}.`,
+  'client.silent': 'No response while other members responded.',
   'client.probe-failed': (reason) => `The member did not serve the probe's linearizable read (${reason}).`,
   'client.no-leader': 'The member has no leader.',
   'client.learner': 'The member is a learner, and serves only serializable reads.',
-  'client.lagging': 'Its applied index lags behind the others.',
   'client.corrupt': 'The member has a CORRUPT alarm.',
   'client.unhealthy': 'Marked unhealthy after a failed request or connection.',
   'client.because': (reason) => `Cause: ${reason}`,

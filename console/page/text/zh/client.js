@@ -1,4 +1,4 @@
-const FAILURES = { timed_out: '超时', unavailable: '返回 UNAVAILABLE', not_sent: '未能发出', broken: '连接中断' };
+const FAILURES = { unavailable: '返回 UNAVAILABLE', not_sent: '未能发出', broken: '连接中断' };
 const failed = (kind) => FAILURES[kind] ?? '失败';
 
 export default {
@@ -70,13 +70,11 @@ export default {
   'client.is-ejected': '已摘除',
   'client.is-connecting': '连接中',
   'client.is-failing': '无法连接',
-  'client.failed': (n, kind) => `连续 ${n} 次请求${failed(kind)}。`,
-  'client.failed-over': (kind) => `一次请求${failed(kind)}，已故障转移。`,
-  'client.silent': (seconds) => `其他成员正常响应时，它有 ${seconds} 秒无响应。`,
+  'client.failed': (kind) => `一次请求${failed(kind)}。`,
+  'client.silent': '其他成员正常响应时，它无响应。',
   'client.probe-failed': (reason) => `该成员未能完成探测所用的线性一致读（${reason}）。`,
   'client.no-leader': '该成员没有领导者。',
   'client.learner': '该成员是 learner，只处理可串行化读。',
-  'client.lagging': '该成员的 applied index 落后于其他成员。',
   'client.corrupt': '该成员有 CORRUPT 告警。',
   'client.unhealthy': '请求或连接失败后被标记为不健康。',
   'client.because': (reason) => `原因：${reason}`,

@@ -100,12 +100,13 @@ def test_identical_incidents_are_merged():
     )
 
 
-def test_an_ejection_shows_its_reason():
-    why = "silent for 0.26 s: a call on http://10.0.0.2:2379 ended: answered"
+@pytest.mark.parametrize("cause", ["another member responds", "a call on b ended: answered"])
+def test_an_ejection_shows_its_reason(cause):
+    why = f"no response: {cause}"
     ejection = from_event(
         1.0, "x", "endpoint_ejected", {"endpoint": "http://10.0.0.1:2379", "why": why}
     )
-    assert ejection.what == "10.0.0.1:2379 ejected: silent for 0.26 s"
+    assert ejection.what == "10.0.0.1:2379 ejected: no response"
 
 
 def test_unrelated_events_are_ignored():
