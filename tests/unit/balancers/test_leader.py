@@ -106,13 +106,11 @@ def test_a_denied_lookup_is_not_repeated():
 
 
 @pytest.mark.parametrize("zone", [None, "here"], ids=["no zones", "leader in another zone"])
-def test_writes_leave_a_slow_leader_and_return(zone):
+def test_one_slow_write_does_not_divert_writes_from_the_leader(zone):
     client = warm(zones={B: "here"}, zone=zone)
     client.cluster.extra[A, WRITE.kind] = 0.6
-    client.load(WRITE)
-    assert client.load(WRITE, 4)[A] < 5
+    client.start(WRITE)
     client.cluster.extra.clear()
-    client.load(WRITE, 10)
     assert writers(client) == {A}
 
 
