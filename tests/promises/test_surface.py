@@ -42,13 +42,12 @@ REMOVED_METHODS = "avoids_endpoint", "holds_request"
 
 
 def released() -> dict[str, Any]:
-    record: dict[str, Any] = json.loads(surface.RECORD.read_text("utf-8"))
+    removed_types = f"{REMOVED_EVENTS} {REMOVED_ACTIONS}".split()
+    in_a_union = rf" \| balancers\.({'|'.join(removed_types)})\b"
+    record: dict[str, Any] = json.loads(re.sub(in_a_union, "", surface.RECORD.read_text("utf-8")))
     balancers = record[f"{PACKAGE}.balancers"]
-    for union, names in {"Event": REMOVED_EVENTS, "Action": REMOVED_ACTIONS}.items():
-        for name in names.split():
-            del balancers[name]
-            alias = f"RequestAware{union}"
-            balancers[alias] = balancers[alias].replace(f" | balancers.{name}", "")
+    for name in removed_types:
+        del balancers[name]
     for name in REMOVED_METHODS:
         del balancers["HealthAware"][name]
     options = balancers["HealthAwareOptions"]
