@@ -1,7 +1,7 @@
 """The members, and the rule for each kind of request.
 
-Writes go to the leader. Streams stay together, so that one check covers them all. Everything else is
-left to selection.py. While the whole cluster is slow, all members share the calls evenly, because a
+Writes go to the leader. Streams stay together, so that one check covers them all. The rest is left
+to selection.py. While the whole cluster is slow, all members share the calls evenly, because a
 fleet's writes would keep a starved leader from recovering.
 """
 

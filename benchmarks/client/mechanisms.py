@@ -4,7 +4,7 @@ Each mechanism names the scoreboard cells that it is there for. The exit code is
 improves none of its cells. Delete that mechanism and run again, because two mechanisms that cover
 each other both look useless.
 
-The checks of claims, tokens and the cluster ID guard correctness, so they are not listed. Neither is
+The checks of claims, tokens and the cluster ID guard correctness, so they are not listed. Nor is
 the move away from a stopping member, whose result is the time that the member takes to exit.
 """
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import socket
-from asyncio.staggered import staggered_race
 from functools import partial
 
 from ....base import environment
@@ -25,21 +24,47 @@ async def connect(setup: ConnectionSetup) -> Wire:
     addresses = await _addresses(setup)
     if len(addresses) == 1:
         return await _connect_to(addresses[0], setup)
-    opened: list[Wire] = []
-
-    async def attempt(address: Address) -> None:
-        opened.append(await _connect_to(address, setup))
-
-    attempts = [partial(attempt, address) for address in addresses]
+    reasons: list[str] = []
+    waiting = list(reversed(addresses))
+    attempts: set[asyncio.Task[Wire]] = set()
+    winner: Wire | None = None
     try:
-        _, _, errors = await staggered_race(attempts, ATTEMPT_DELAY_SECONDS)
-    except asyncio.CancelledError:
-        for wire in opened:  # it won, and the race was waiting for the losers to end
-            wire.close()
-        raise
-    if not opened:
-        raise ConnectionError(join_reasons([cause(error) for error in errors if error]))
-    return opened[0]
+        while waiting or attempts:
+            if waiting:
+                attempts.add(asyncio.ensure_future(_connect_to(waiting.pop(), setup)))
+            ended, _ = await asyncio.wait(
+                attempts,
+                timeout=ATTEMPT_DELAY_SECONDS if waiting else None,
+                return_when=asyncio.FIRST_COMPLETED,
+            )
+            for attempt in ended:
+                attempts.discard(attempt)
+                if (error := attempt.exception()) is None:
+                    winner = attempt.result()
+                    return winner
+                reasons.append(cause(error))
+        raise ConnectionError(join_reasons(reasons))
+    finally:
+        try:
+            await _cancel_attempts(attempts)
+        except asyncio.CancelledError:
+            if winner is not None:
+                winner.close()
+            raise
+
+
+async def _cancel_attempts(attempts: set[asyncio.Task[Wire]]) -> None:
+    for attempt in attempts:
+        attempt.add_done_callback(_close)
+        attempt.cancel()
+    if attempts:
+        await asyncio.wait(attempts)
+
+
+def _close(attempt: asyncio.Task[Wire]) -> None:
+    """Close the connection of a losing attempt that succeeded anyway."""
+    if not attempt.cancelled() and attempt.exception() is None:
+        attempt.result().close()
 
 
 async def _addresses(setup: ConnectionSetup) -> list[Address]:
