@@ -4,8 +4,10 @@ Each mechanism names the scoreboard cells that it is there for. The exit code is
 improves none of its cells. Delete that mechanism and run again, because two mechanisms that cover
 each other both look useless.
 
-The checks of claims, tokens and the cluster ID guard correctness, so they are not listed. Nor is
-the move away from a stopping member, whose result is the time that the member takes to exit.
+The checks of claims, tokens and the cluster ID guard correctness, so they are not listed. Two rules
+for planned maintenance have results that no cell shows: how soon a stopping member exits, and the
+writes that etcd drops during a transfer. tests/simulated/client/channel/test_maintenance.py has
+their scenarios.
 """
 
 import argparse
@@ -25,7 +27,6 @@ from etcd_pinwheel.benchmarks.scoreboard.run import run_cells
 from etcd_pinwheel.benchmarks.scoreboard.scores import differences
 from etcd_pinwheel.client.channel import checks, spare
 from etcd_pinwheel.client.channel.subchannel import Subchannel
-from etcd_pinwheel.client.interceptors import pick
 from etcd_pinwheel.client.interceptors.race import Race
 from etcd_pinwheel.client.lease.keep_alive import KeepAliveMachine
 from etcd_pinwheel.client.liveness.budget import Budget
@@ -33,7 +34,6 @@ from etcd_pinwheel.client.liveness.hedges import Hedges
 from etcd_pinwheel.client.liveness.monitor import Monitor
 from etcd_pinwheel.client.liveness.signal import Signal
 from etcd_pinwheel.client.watch.heartbeat import Heartbeat
-from etcd_pinwheel.protos import errors
 
 
 class Mechanism(NamedTuple):
@@ -69,12 +69,6 @@ MECHANISMS: Final = {
     "latency trials": Mechanism(
         selection, "PICKS_PER_TRIAL", inf, ["far leader, nearest member recovers"]
     ),
-    "staying during a transfer": Mechanism(
-        pick,
-        "PROPOSAL_DROPPED",
-        errors.CORRUPT,
-        ["leader transfers, peer rtt100"],
-    ),
     # The monitor
     "held writes": Mechanism(Monitor, "holds_writes", _NO, ["paused leader"]),
     "doubt after a disconnect": Mechanism(
@@ -93,10 +87,10 @@ MECHANISMS: Final = {
     "standby": Mechanism(spare.Spare, "_poll_standby", _NEVER, ["fleet, one 2s pause, 1 address"]),
     "trial connections": Mechanism(spare.Spare, "_poll_trial", _NEVER, ["NAT drop"]),
     # Races
-    "hedges": Mechanism(Hedges, "spend", _NO, ["hung follower", "flapping follower"]),
+    "hedges": Mechanism(Hedges, "spend", _NO, ["stalling follower"]),
     "raced retries": Mechanism(Race, "_may_race", _NO, ["hung follower, quiet"]),
     "doubt after a stalled call": Mechanism(
-        Race, "_report_stall", _NEVER, ["hung follower, quiet", "hung, 1 address, quiet"]
+        Race, "_report_stall", _NEVER, ["hung, 1 address, only gets"]
     ),
     # Streams
     "watch heartbeats": Mechanism(Heartbeat, "_ask", Heartbeat.rest, ["idle watch, hung"]),

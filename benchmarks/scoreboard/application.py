@@ -146,7 +146,7 @@ class Application:
         due = now() if self._cell.starts_late else self._began - WARM_UP_SECONDS
         while (due := due + self._random.expovariate(self._cell.rate)) < self._ends:
             await sleep_until(due)
-            kind = self._random.choice(("put", "get"))
+            kind = self._random.choice(self._cell.kinds)
             latencies = self._tally.puts if kind == "put" else self._tally.gets
             call = partial(self._call, kind, f"{self._prefix}{due:.6f}")
             group.create_task(self._measure(kind, call, latencies))

@@ -55,6 +55,8 @@ class Cell:
     ttl: int = 5
     value_bytes: int = 1
     """The size of each put. Above 1, gets read a value of this size too."""
+    kinds: tuple[str, ...] = ("put", "get")
+    """The calls, which are equally likely."""
     serializable_reads: bool = False
     new_client_per_call: bool = False
     starts_late: bool = False
