@@ -204,9 +204,6 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         if self._race_at() <= now:
             self._race(now)
 
-    def _on_idle(self) -> None:
-        self._streams[0] = RenewalStream()
-
     def _on_close(self, error: Exception) -> None:
         for renewal in self._all_renewals():
             renewal.cause = error

@@ -287,15 +287,11 @@ class StreamMachine[Q, R]:
         raise NotImplementedError
 
     def _on_loss(self, error: Exception | None, now: float) -> None:
-        """Discard all state that belongs to the lost stream."""
+        """Discard all state that belongs to a stream that was lost, or canceled as unused."""
         raise NotImplementedError
 
     def _on_time(self, now: float) -> None:
         """Process the deadlines that have passed."""
-        raise NotImplementedError
-
-    def _on_idle(self) -> None:
-        """Discard the state of a stream that was canceled as unused."""
         raise NotImplementedError
 
     def _on_close(self, error: Exception) -> None:
@@ -358,7 +354,7 @@ class StreamMachine[Q, R]:
             self._idle_since = inf
             self._do(CancelStream())
             self.phase = Phase.IDLE
-            self._on_idle()
+            self._on_loss(None, now)
 
     def _lose(self, error: Exception | None, now: float) -> None:
         if now - self._served_since >= STABLE_SECONDS:

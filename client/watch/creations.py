@@ -94,9 +94,9 @@ class Creations:
         """Return whether a watch starts now, on a server that cannot say when that is."""
         return self.expected is Profile.EMULATION and not watcher.next_revision
 
-    def add(self, watcher: Watcher, *, is_new: bool = False) -> None:
-        """Queue a watch."""
-        (self._new if is_new else self._resuming)[watcher] = None
+    def add(self, watcher: Watcher, *, goes_last: bool = False) -> None:
+        """Queue a watch. One whose rejection ends the stream goes last, or it starves the rest."""
+        (self._resuming if watcher.created or goes_last else self._new)[watcher] = None
 
     def discard(self, watcher: Watcher) -> None:
         """Remove a watch, unless its request is in flight."""

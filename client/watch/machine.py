@@ -80,8 +80,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._creations = Creations()
         self._live: dict[int, Watcher] = {}
         self._buffers = Buffers(self._live)
-        self._cancelled: set[int] = set()
-        """IDs that were canceled on the server, but whose events may still arrive."""
         self._progress = ProgressRequests(random)
         self._heartbeat = Heartbeat(
             random, self._creations, self._progress, self._live, self._actions.append
@@ -100,7 +98,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._do(Notify(watcher))
         else:
             self._mark_down(watcher, now)
-            self._enqueue(watcher, now, is_new=True)
+            self._enqueue(watcher, now)
         return self._settle(now)
 
     def remove(self, watcher: Watcher, now: float) -> Actions[WatchRequest]:
@@ -168,7 +166,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             else:
                 if stream == self._opened:  # otherwise the stream has already been replaced
                     self._reopen(CancelStream(token_refused=error is None), None, now)
-                self._enqueue(watcher, now)
+                self._enqueue(watcher, now, goes_last=True)
         return self._settle(now)
 
     def range_summarized(self, summaries: Summaries, now: float) -> Actions[WatchRequest]:
@@ -196,8 +194,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_open(self, now: float) -> None:
         self._opened += 1
-        self._cancelled.clear()
-        self._progress.reset()
         self._heartbeat.start(self.view, now)
         # A backlog of created responses makes etcd more likely to skip fragmentation
         self._creations.stream_opened(self.view.profile, may_pipeline=not self._failures.oversized)
@@ -213,8 +209,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._on_requested_progress(message, now)
         elif watcher := self._live.get(message.watch_id):
             self._on_events(watcher, message, now)
-        else:
-            self._cancel_on_server(message.watch_id)
+        # Any other watch has been canceled already, and these events were in flight
 
     def _on_loss(self, error: Exception | None, now: float) -> None:
         self._heartbeat.stream_lost()
@@ -230,8 +225,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             if watcher.state is WatcherState.LIVE:
                 self._mark_down(watcher, now)
             if watcher.state is not WatcherState.ENDED:
-                watcher.state = WatcherState.QUEUED
-                self._creations.add(watcher, is_new=not watcher.created)
+                watcher.state = WatcherState.WAITING
+                self._creations.add(watcher)
         while self._buffers.pausing:
             self._try_resume(self._buffers.pausing.popitem()[1], now)
         waiting = self._creations.watchers
@@ -284,11 +279,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._unblock_progress(now)
         self._request_progress(now)
 
-    def _on_idle(self) -> None:
-        self._heartbeat.stop()
-        self._progress.reset()
-        self._creations.stream_lost()  # a watch that waited for a ping has left its deadline
-
     def _on_close(self, error: Exception) -> None:
         self._heartbeat.stop()
         for watcher in [*self._not_served(), *self._live.values(), *self._buffers.paused]:
@@ -328,7 +318,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._end(watcher, history_lost(watcher, watcher.known_revision, response.header))
         elif self._may_skip_events(watcher, response.header):
             self._cancel_on_server(response.watch_id)
-            self._enqueue(watcher, now, is_new=not watcher.created)
+            self._enqueue(watcher, now)
         else:
             self._on_accepted(watcher, response)
             self._progress.schedule_refresh(now)
@@ -358,7 +348,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._check_history()
 
     def _on_canceled(self, response: WatchResponse, now: float) -> None:
-        self._cancelled.discard(response.watch_id)
         if paused := self._buffers.pausing.pop(response.watch_id, None):
             self._try_resume(paused, now)
         watcher = self._live.pop(response.watch_id, None)
@@ -368,7 +357,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._mark_down(watcher, now)
         if response.compact_revision:
             # Until a compacted watch is canceled, etcd drops the stream's progress requests
-            self._send(_cancellation(response.watch_id))
+            self._cancel_on_server(response.watch_id)
         if watcher.replay.skip_compacted(response.compact_revision, watcher.next_revision):
             self._enqueue(watcher, now)
         else:
@@ -377,12 +366,12 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _on_rejected(self, watcher: Watcher, error: CallError, now: float) -> None:
         """End a watch that the server rejected, unless a new token may help."""
         explain_denial(error, watcher.request)
-        watcher.state = WatcherState.CREATING
+        watcher.state = WatcherState.WAITING
         watcher.is_unblocking = False
         is_widened = watcher.private is not None and watcher.private.surplus_from is not None
         if is_widened and isinstance(error, PermissionDenied):
             watcher.must_share = True
-            self._enqueue(watcher, now, is_new=not watcher.created)
+            self._enqueue(watcher, now)
         elif not self._has_password:
             if self.view.has_certificate:
                 explain_missing_user(error)
@@ -392,7 +381,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         ):
             self._reopen(CancelStream(token_refused=True), None, now)
             self.last_error = error
-            self._enqueue(watcher, now)
+            self._enqueue(watcher, now, goes_last=True)
         elif isinstance(error, PermissionDenied):
             self._denied[watcher] = error, self._opened
             keys = watcher.request
@@ -476,9 +465,9 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     # Requests to the server
 
-    def _enqueue(self, watcher: Watcher, now: float, *, is_new: bool = False) -> None:
-        watcher.state = WatcherState.QUEUED
-        self._creations.add(watcher, is_new=is_new)
+    def _enqueue(self, watcher: Watcher, now: float, *, goes_last: bool = False) -> None:
+        watcher.state = WatcherState.WAITING
+        self._creations.add(watcher, goes_last=goes_last)
         if self.phase is Phase.OPEN:
             self._create_next(now)
 
@@ -487,7 +476,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._probe(resuming, now)
         while started := self._creations.start_next(now):
             watcher, watch_id = started
-            watcher.state = WatcherState.CREATING
             watcher.attempts += 1
             watcher.requests_before = self._progress.sent
             nonce = self._random.randbytes(NONCE_BYTES) if self._creations.is_proxied else None
@@ -503,7 +491,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _probe(self, watcher: Watcher, now: float) -> None:
         """Create and cancel a watch on the same keys, whose ID reveals grpc-proxy."""
         probe = probe_for(watcher)
-        self._enqueue(probe, now, is_new=True)
+        self._enqueue(probe, now)
         self._end(probe, None)
 
     def _probe_if_unknown(self, now: float) -> None:
@@ -538,9 +526,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._progress.refresh()
 
     def _cancel_on_server(self, watch_id: int) -> None:
-        if watch_id not in self._cancelled:
-            self._cancelled.add(watch_id)
-            self._send(_cancellation(watch_id))
+        self._send(WatchRequest(cancel_request=WatchCancelRequest(watch_id=watch_id)))
 
     def _cancel_live(self, watcher: Watcher) -> None:
         if self._live.get(watcher.watch_id) is watcher:
@@ -603,10 +589,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """Return the watches that should be live but currently are not."""
         waiting = [w for w in self._creations.watchers if w.state is not WatcherState.ENDED]
         return [*waiting, *self._denied]
-
-
-def _cancellation(watch_id: int) -> WatchRequest:
-    return WatchRequest(cancel_request=WatchCancelRequest(watch_id=watch_id))
 
 
 def _outage_ends(watcher: Watcher) -> float:

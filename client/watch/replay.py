@@ -16,6 +16,7 @@ compacted revision, other watches of the range would join the dead upstream watc
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from ...protos.mvccpb import Event
@@ -27,33 +28,23 @@ MAX_REPLAY_EVENTS: Final = 128
 """A revision with more events, such as the deletion of a large range, is not requested again."""
 
 
+@dataclass(eq=False, slots=True)
 class Replay:
     """The recent history of one watch, and its comparison with what the server sends again."""
 
-    __slots__ = (
-        "_last_fingerprint",
-        "_last_from",
-        "_oldest",
-        "_quiet_from",
-        "awaits_last",
-        "is_pending",
-        "start",
-    )
-
-    def __init__(self) -> None:
-        self.start = 0
-        """The start revision of the latest create request."""
-        self.is_pending = False
-        """Whether the history before the position has yet to be verified on this stream."""
-        self._quiet_from = 0
-        """The watch had no events from this revision up to its position."""
-        self._last_from = 0
-        """The start revision that replays the last event, or 0 if there is none to replay."""
-        self._last_fingerprint = 0
-        self.awaits_last = False
-        """Whether the server has yet to send the last event again."""
-        self._oldest = 1
-        """The oldest revision that is not known to be compacted."""
+    start: int = 0
+    """The start revision of the latest create request."""
+    is_pending: bool = False
+    """Whether the history before the position has yet to be verified on this stream."""
+    awaits_last: bool = False
+    """Whether the server has yet to send the last event again."""
+    _quiet_from: int = 0
+    """The watch had no events from this revision up to its position."""
+    _last_from: int = 0
+    """The start revision that replays the last event, or 0 if there is none to replay."""
+    _last_fingerprint: int = 0
+    _oldest: int = 1
+    """The oldest revision that is not known to be compacted."""
 
     @property
     def last_put_revision(self) -> int:

@@ -17,7 +17,7 @@ These rules keep a watch free of gaps and duplicates across any number of stream
 from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum, auto
 from math import inf
 from operator import attrgetter
@@ -44,10 +44,8 @@ class WatcherState(Enum):
 
     NEW = auto()
     """Not added yet."""
-    QUEUED = auto()
-    """Waiting for its turn to be created on the stream."""
-    CREATING = auto()
-    """The create request is in flight."""
+    WAITING = auto()
+    """Waiting to be created on the stream, or for the check of a denial."""
     LIVE = auto()
     """The server is sending its events."""
     PAUSED = auto()
@@ -75,117 +73,81 @@ class RawBatch:
         return self.quiet_after is not None
 
 
+@dataclass(eq=False, slots=True)
 class Watcher:
     """One watch. Invariant: exactly the events below ``next_revision`` are queued or consumed."""
 
-    __slots__ = (
-        "_buffered",
-        "_early_at",
-        "_early_revision",
-        "_incomplete",
-        "_incomplete_bytes",
-        "_is_hidden",
-        "_may_fragment",
-        "_prev_kv_retry_revision",
-        "_queue",
-        "_settled_revision",
-        "_stream",
-        "_taken",
-        "attempts",
-        "buffer_bytes",
-        "buffer_events",
-        "buffered_bytes",
-        "cluster_id",
-        "created",
-        "created_revision",
-        "down_since",
-        "error",
-        "has_large_events",
-        "header",
-        "is_unblocking",
-        "known_revision",
-        "max_outage_seconds",
-        "must_share",
-        "next_revision",
-        "notify_resumed",
-        "private",
-        "replay",
-        "request",
-        "requests_before",
-        "start_revision",
-        "state",
-        "token_rejections",
-        "watch_id",
-    )
+    request: WatchCreateRequest
+    _: KW_ONLY
 
-    def __init__(
-        self,
-        request: WatchCreateRequest,
-        *,
-        buffer_events: int,
-        buffer_bytes: int = DEFAULT_BUFFER_BYTES,
-        may_fragment: bool = True,
-        max_outage_seconds: float | None = None,
-        known_revision: int = 0,
-        notify_resumed: bool = False,
-        is_hidden: Callable[[bytes], bool] | None = None,
-    ) -> None:
-        self.request = request
-        self._is_hidden = is_hidden
-        self.buffer_events = buffer_events
-        self.buffer_bytes = buffer_bytes
-        self.buffered_bytes = 0
-        """The size of the responses with queued events."""
-        self._may_fragment = may_fragment
-        self.has_large_events = False
-        self.max_outage_seconds = max_outage_seconds
-        self.state = WatcherState.NEW
-        self.watch_id = NO_ID
-        self.start_revision = request.start_revision
-        """The first revision that the watch covers. 0 means "now" until the creation."""
-        self.next_revision = request.start_revision
-        """The position: the first revision not yet received."""
-        self.replay = Replay()
-        self.private: PrivateRange | None = None
-        """The range of the latest create request, if it had to be private."""
-        self.must_share = False
-        """Whether the watch cannot have a private range."""
-        self.is_unblocking = False
-        """Whether the watch is being re-created only to let the server report progress."""
-        self.known_revision = known_revision
-        """A revision that the cluster is known to have reached. Falling below it is data loss."""
-        self.notify_resumed = notify_resumed
-        """Whether to queue a progress notification each time the watch resumes."""
-        self.cluster_id = 0
-        self.header: ResponseHeader | None = None
-        """The header of the last response without events. A header keeps its response in memory."""
-        self.attempts = 0
-        """The number of create requests that the server may have executed."""
-        self.created = False
-        """Whether the server has created the watch at least once."""
-        self.created_revision = 0
-        """The member's revision when it last created the watch. Without one, the position."""
-        self.requests_before = 0
-        """The number of progress requests sent on the stream before the last create request."""
-        self.down_since = 0.0
-        self.token_rejections = TokenRejections()
-        """Create requests rejected for the stream's token, including denials of readable keys."""
-        self.error: Exception | None = None
-        """The error that ended the watch, or None if the application closed it."""
-        self._queue: deque[RawBatch] = deque()
-        """One entry per response. :meth:`take` splits it, so receiving does no work per event."""
-        self._taken = 0
-        """The number of events that have been taken from the first entry."""
-        self._incomplete: list[Event] = []
-        """Events at or above ``next_revision`` whose revision may still be incomplete."""
-        self._incomplete_bytes = 0
-        self._buffered = 0
-        self._stream = 0
-        """The sequence number of the stream of the last create request."""
-        self._prev_kv_retry_revision = 0
-        """The position at which events were last requested again for their ``prev_kv``."""
-        self._early_revision = self._settled_revision = 0
-        self._early_at = -inf
+    # Options; see WatchOptions
+    buffer_events: int
+    buffer_bytes: int = DEFAULT_BUFFER_BYTES
+    may_fragment: bool = True
+    max_outage_seconds: float | None = None
+    notify_resumed: bool = False
+    """Whether to queue a progress notification each time the watch resumes."""
+    is_hidden: Callable[[bytes], bool] | None = None
+
+    # Lifecycle
+    state: WatcherState = WatcherState.NEW
+    created: bool = False
+    """Whether the server has created the watch at least once."""
+    attempts: int = 0
+    """The number of create requests that the server may have executed."""
+    down_since: float = 0.0
+    token_rejections: TokenRejections = field(default_factory=TokenRejections)
+    """Create requests rejected for the stream's token, including denials of readable keys."""
+    error: Exception | None = None
+    """The error that ended the watch, or None if the application closed it."""
+
+    # The latest creation
+    watch_id: int = NO_ID
+    created_revision: int = 0
+    """The member's revision when it last created the watch. Without one, the position."""
+    requests_before: int = 0
+    """The number of progress requests sent on the stream before the last create request."""
+    private: PrivateRange | None = None
+    """The range of the latest create request, if it had to be private."""
+    must_share: bool = False
+    """Whether the watch cannot have a private range."""
+    is_unblocking: bool = False
+    """Whether the watch is being re-created only to let the server report progress."""
+    _stream: int = 0
+    """The sequence number of the stream of the last create request."""
+
+    # The position
+    start_revision: int = field(init=False)
+    """The first revision that the watch covers. 0 means "now" until the creation."""
+    next_revision: int = field(init=False)
+    """The position: the first revision not yet received."""
+    known_revision: int = 0
+    """A revision that the cluster is known to have reached. Falling below it is data loss."""
+    cluster_id: int = 0
+    header: ResponseHeader | None = None
+    """The header of the last response without events. A header keeps its response in memory."""
+    replay: Replay = field(default_factory=Replay)
+    _prev_kv_retry_revision: int = 0
+    """The position at which events were last requested again for their ``prev_kv``."""
+    _early_revision: int = 0
+    _early_at: float = -inf
+    _settled_revision: int = 0
+
+    # The buffer
+    has_large_events: bool = False
+    buffered_bytes: int = 0
+    """The size of the responses with queued events."""
+    _buffered: int = 0
+    _queue: deque[RawBatch] = field(default_factory=deque)
+    """One entry per response. :meth:`take` splits it, so receiving does no work per event."""
+    _taken: int = 0
+    """The number of events that have been taken from the first entry."""
+    _incomplete: list[Event] = field(default_factory=list)
+    """Events at or above ``next_revision`` whose revision may still be incomplete."""
+    _incomplete_bytes: int = 0
+
+    def __post_init__(self) -> None:
+        self.start_revision = self.next_revision = self.request.start_revision
 
     # Creation
 
@@ -211,7 +173,7 @@ class Watcher:
             self.next_revision, starts_early=self.is_unblocking
         )
         request.progress_notify = True  # they keep the position current (progress.py)
-        if self._may_fragment and self.has_large_events:
+        if self.may_fragment and self.has_large_events:
             request.fragment = True
         return request
 
@@ -257,8 +219,8 @@ class Watcher:
         """Return the events that are meant for the application."""
         if self.private is not None and (end := self.private.surplus_from) is not None:
             events = [event for event in events if event.kv.key < end]
-        if self._is_hidden is not None:
-            events = [event for event in events if not self._is_hidden(event.kv.key)]
+        if self.is_hidden is not None:
+            events = [event for event in events if not self.is_hidden(event.kv.key)]
         return events
 
     def retries_for_prev_kv(self, events: Sequence[Event]) -> bool:

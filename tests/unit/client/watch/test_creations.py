@@ -54,7 +54,7 @@ def test_a_new_watch_does_not_wait_for_resuming_ones(script, uses_requested_ids)
     script.round_trip()
     script.round_trip()
     assert new.state is WatcherState.LIVE
-    assert watchers[-1].state is WatcherState.QUEUED
+    assert watchers[-1].state is WatcherState.WAITING
 
 
 def test_a_server_that_ignores_requested_ids_gets_one_request_at_a_time(script):

@@ -257,7 +257,7 @@ def test_a_clean_end_of_the_stream_is_resumed_too(script: Script) -> None:
     script.lose(None)
     script.reopen()
     assert script.creations() == [11]
-    assert watcher.state is WatcherState.CREATING
+    assert watcher.state is WatcherState.WAITING
 
 
 def test_the_position_never_moves_back(script: Script) -> None:
@@ -522,7 +522,7 @@ def test_an_outage_can_be_limited(script: Script) -> None:
     assert script.now == began + 3.0
     assert isinstance(hasty.error, WatchInterrupted)
     assert hasty.error.next_revision == 21
-    assert patient.state is WatcherState.QUEUED
+    assert patient.state is WatcherState.WAITING
 
 
 # Limits
@@ -584,13 +584,14 @@ def test_paused_watches_alone_need_no_stream(script: Script) -> None:
     assert OpenStream() in script.seen
 
 
-def test_an_unknown_watch_is_canceled_once(script: Script) -> None:
-    script.watch()
+def test_a_closed_watch_is_canceled_once_although_events_follow(script: Script) -> None:
+    watcher = script.watch()
     script.created(0, 10)
     script.sent.clear()
-    script.hear(response(9, 11, 11))
-    script.hear(response(9, 12, 12))
-    assert script.cancellations() == [9]
+    script.do(script.machine.remove(watcher, script.now))
+    script.hear(response(0, 11, 11))
+    script.hear(response(0, 12, 12))
+    assert script.cancellations() == [0]
 
 
 # The stream

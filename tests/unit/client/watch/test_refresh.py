@@ -139,7 +139,7 @@ def test_a_watch_after_the_latest_revision_does_not_block_the_others(script):
     blocker = script.watch(b"other", start_revision=7)
     script.wake()
     script.wake()
-    assert blocker.state is WatcherState.CREATING
+    assert blocker.state is WatcherState.WAITING
     assert blocker.is_established
     script.settle()
     assert watcher.next_revision == 7
