@@ -32,6 +32,7 @@ from ..server_profile import Profile
 from ..streams.stream import Action, Doubt, ReportLatency, SendMessage, StreamView
 from .creations import Creations
 from .progress import ProgressRequests
+from .quirks import Quirks
 from .reads import ReadRevision
 from .watcher import NO_ID, Watcher
 
@@ -69,12 +70,14 @@ class Heartbeat:
     def __init__(
         self,
         random: Random,
+        quirks: Quirks,
         creations: Creations,
         progress: ProgressRequests,
         live: dict[int, Watcher],
         do: Callable[[Action[WatchRequest]], None],
     ) -> None:
         self._random = random
+        self._quirks = quirks
         self._creations = creations
         self._progress = progress
         self._live = live
@@ -143,7 +146,7 @@ class Heartbeat:
         if response.created:
             self._member_id = header.member_id
         # etcd reports progress once all watches are current, and grpc-proxy prepares nothing
-        is_idle = not response.created or self._creations.is_proxied
+        is_idle = not response.created or self._quirks.is_proxied
         if is_idle and not self._creations:
             self._catch_up_seconds = 0.0
         # A server without a cluster ID makes its revisions up
@@ -201,8 +204,7 @@ class Heartbeat:
         view = self._view
         self._wanted = 0 if view.revision == self._unreached else view.revision
         self._await_response(now)
-        takes_progress = self._creations.profile in (Profile.ETCD, Profile.EMULATION)
-        if request := takes_progress and self._progress.heartbeat(now):
+        if request := self._quirks.takes_progress_requests and self._progress.heartbeat(now):
             self._do(request)
         if not request or self._progress.is_ignored:
             self._ping(now)
@@ -214,7 +216,7 @@ class Heartbeat:
     def _ping(self, now: float) -> None:
         if self._creations.try_start_ping():
             self._pinged_at = now
-            is_emulation = self._creations.profile is Profile.EMULATION
+            is_emulation = self._quirks.profile is Profile.EMULATION
             self._do(SendMessage(VALID_PING if is_emulation else PING))
 
     def _await_response(self, now: float) -> None:

@@ -1,8 +1,8 @@
 """The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
 See watcher.py for the rules that prevent gaps, creations.py for the pipelining of create requests,
-buffers.py for slow consumers, heartbeat.py for silent streams, private_range.py and silence.py for
-grpc-proxy, and streams/stream.py for the stream's lifecycle.
+buffers.py for slow consumers, heartbeat.py for silent streams, quirks.py for grpc-proxy and kine,
+and streams/stream.py for the stream's lifecycle.
 
 A stream keeps the token that it was opened with, but tokens expire. A watch that is rejected for an
 expired token is created on a new stream with a new token. etcd 3.5 reports an expired token as
@@ -47,10 +47,10 @@ from .errors import (
 from .failures import FATAL, StreamFailures
 from .heartbeat import Heartbeat
 from .history import HistoryCheck
-from .private_range import NONCE_BYTES
 from .progress import ProgressRequests
+from .quirks import Quirks
 from .reads import CheckPermission, Summaries, SummarizeRange
-from .silence import SilenceChecks, Step
+from .silence import Step
 from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 
 _NEVER: Final = float("inf")
@@ -67,7 +67,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         awaits_tokens: bool = False,
     ) -> None:
         super().__init__(random)
-        self._random = random
         self._has_password = has_password
         """Whether the client can get new tokens."""
         self._awaits_tokens = awaits_tokens
@@ -77,15 +76,15 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._opened = 0
         """The sequence number of the latest stream."""
         self._failures = StreamFailures(has_password=has_password)
-        self._creations = Creations()
+        self._quirks = Quirks(random)
+        self._creations = Creations(self._quirks)
         self._live: dict[int, Watcher] = {}
         self._buffers = Buffers(self._live)
         self._progress = ProgressRequests(random)
         self._heartbeat = Heartbeat(
-            random, self._creations, self._progress, self._live, self._actions.append
+            random, self._quirks, self._creations, self._progress, self._live, self._actions.append
         )
         self._history = HistoryCheck()
-        self._silences = SilenceChecks()
         self._outage_check_at = _NEVER
         """Invariant: no later than the earliest ``max_outage`` deadline of any unserved watch."""
 
@@ -171,7 +170,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def range_summarized(self, summaries: Summaries, now: float) -> Actions[WatchRequest]:
         """Compare a silent watch with the store. grpc-proxy may have hidden a restore from it."""
-        watcher, current = self._silences.finish_read(summaries, now), summaries.current
+        watcher, current = self._quirks.silences.finish_read(summaries, now), summaries.current
         if watcher is not None and current is not None:
             if is_other_cluster(watcher, current.header):
                 self._end(watcher, history_lost(watcher, watcher.known_revision, current.header))
@@ -195,8 +194,9 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _on_open(self, now: float) -> None:
         self._opened += 1
         self._heartbeat.start(self.view, now)
+        self._quirks.stream_opened(self.view.profile)
         # A backlog of created responses makes etcd more likely to skip fragmentation
-        self._creations.stream_opened(self.view.profile, may_pipeline=not self._failures.oversized)
+        self._creations.stream_opened(may_pipeline=not self._failures.oversized)
         self._create_next(now)
 
     def _on_message(self, message: WatchResponse, now: float) -> None:
@@ -244,7 +244,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._history.retry_at <= now:
             self._history.retry_at = _NEVER
             self._check_history()
-        while step := self._silences.next_step(now):
+        while step := self._quirks.silences.next_step(now):
             match step:
                 case SummarizeRange():
                     self._do(replace(step, then=self.range_summarized))
@@ -275,7 +275,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_progress_timers(self, now: float) -> None:
         self._progress.start_refresh_if_due(now, has_watches=bool(self._live))
-        if self._progress.expire_request(now) and self._creations.profile is Profile.ETCD:
+        if self._progress.expire_request(now) and self._quirks.profile is Profile.ETCD:
             self._unblock_progress(now)
         self._request_progress(now)
 
@@ -290,7 +290,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._heartbeat.due_at,
             self._creations.deadline,
             self._history.retry_at,
-            self._silences.due_at,
+            self._quirks.silences.due_at,
             self._progress.refresh_at,
             self._progress.overdue_at,
         )
@@ -298,12 +298,12 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     # Responses from the server
 
     def _on_created(self, response: WatchResponse, now: float) -> None:
-        was_proxied = self._creations.is_proxied
+        was_proxied = self._quirks.is_proxied
         watcher = self._creations.finish(response, now)
         self._served(now)
-        if self._creations.profile is Profile.EMULATION:
+        if self._quirks.profile is Profile.EMULATION:
             self._progress.distrust()
-        if self._creations.is_proxied and not was_proxied:
+        if self._quirks.is_proxied and not was_proxied:
             for shared in [each for each in self._live.values() if each.private is None]:
                 self._recreate(shared, now)
         if response.canceled:
@@ -316,32 +316,21 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         elif is_other_cluster(watcher, response.header):
             self._cancel_on_server(response.watch_id)
             self._end(watcher, history_lost(watcher, watcher.known_revision, response.header))
-        elif self._may_skip_events(watcher, response.header):
+        elif self._quirks.may_skip_events(watcher, response.header):
             self._cancel_on_server(response.watch_id)
             self._enqueue(watcher, now)
         else:
-            self._on_accepted(watcher, response)
-            self._progress.schedule_refresh(now)
-            if self._creations.is_proxied:
-                self._silences.heard(watcher, watcher.next_revision - 1, now)
-            else:
-                self._silences.discard(watcher)
+            self._on_accepted(watcher, response, now)
         if self.phase is Phase.OPEN:
             self._create_next(now)
 
-    def _may_skip_events(self, watcher: Watcher, created: ResponseHeader) -> bool:
-        """Return whether a watch must be created again, with a start or a private range."""
-        if self._creations.lacks_start(watcher):
-            return True
-        if self._creations.is_undecided:
-            return watcher.is_far_behind(created) or watcher.is_made_up(created)
-        return self._creations.is_proxied and not (watcher.private or watcher.must_share)
-
-    def _on_accepted(self, watcher: Watcher, response: WatchResponse) -> None:
+    def _on_accepted(self, watcher: Watcher, response: WatchResponse, now: float) -> None:
         self._failures.token_rejections.clear()
         is_behind = response.header.revision < watcher.known_revision
         watcher.accept(response.watch_id, response.header)
         self._live[response.watch_id] = watcher
+        self._progress.schedule_refresh(now)
+        self._quirks.accepted(watcher, now)
         self._do(Notify(watcher))
         if is_behind:
             self._history.add(watcher)
@@ -429,14 +418,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         events = watcher.visible(response.events)
         if not complete:
             self._creations.postpone_deadline(now)
-        if self._creations.is_proxied and response.events:
-            self._silences.heard(watcher, response.events[-1].kv.mod_revision, now)
+        self._quirks.heard(watcher, response, now)
         if complete and not response.events:
             watcher.header = header
-            proven: int | None = header.revision
-            if self._creations.profile is Profile.EMULATION:
-                watcher.progressed_early(header.revision, now)
-                proven = None
+            proven = self._quirks.proven_by(watcher, header, now)
             self._on_progress(watcher, proven, header, is_visible=watcher.request.progress_notify)
         elif watcher.replay.is_pending and not watcher.replay.matches_events(
             events, watcher.next_revision, complete=complete
@@ -454,14 +439,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
                 self._do(Notify(watcher))
                 if watcher.is_full(self._buffers.limit_for(watcher), ignores_count=may_exceed):
                     self._pause(watcher)
-                elif was_far_behind and self._may_be_merged(watcher, header):
+                elif was_far_behind and self._quirks.may_be_merged(watcher, header):
                     self._recreate(watcher, now)
-
-    def _may_be_merged(self, watcher: Watcher, header: ResponseHeader) -> bool:
-        """Return whether grpc-proxy may drop the rest of a shared range's history."""
-        may_be_proxied = self._creations.is_proxied or self._creations.is_undecided
-        is_shared = may_be_proxied and watcher.private is None
-        return is_shared and watcher.next_revision <= header.revision
 
     # Requests to the server
 
@@ -478,10 +457,9 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             watcher, watch_id = started
             watcher.attempts += 1
             watcher.requests_before = self._progress.sent
-            nonce = self._random.randbytes(NONCE_BYTES) if self._creations.is_proxied else None
-            request = watcher.creation(self._opened, watch_id, nonce)
+            request = watcher.creation(self._opened, watch_id, self._quirks.nonce())
             self._send(WatchRequest(create_request=request))
-        if self._creations.expected is Profile.EMULATION:
+        if self._quirks.expected is Profile.EMULATION:
             self._history.add_new(self._creations.awaiting_revision)
             self._check_history()
         if not self._creations:
@@ -499,7 +477,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._probe(next(iter(self._live.values())), now)
 
     def _request_progress(self, now: float) -> None:
-        if self._creations.profile in (None, Profile.GRPC_PROXY):
+        if not self._quirks.takes_progress_requests:
             if self._progress.is_due:
                 self._probe_if_unknown(now)  # its response leads back here
             return
@@ -554,7 +532,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         return has_room
 
     def _check_history(self) -> None:
-        if read := self._history.try_start_read(self._creations.expected):
+        if read := self._history.try_start_read(self._quirks.expected):
             self._do(replace(read, then=self.revision_read))
 
     # Internals
@@ -568,7 +546,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._buffers.paused.discard(watcher)
         self._denied.pop(watcher, None)
         self._history.discard(watcher)
-        self._silences.discard(watcher)
+        self._quirks.silences.discard(watcher)
         self._progress.discard(watcher)
         watcher.end(error)
         self._do(Notify(watcher))

@@ -9,7 +9,7 @@ from etcd_pinwheel.client.auth.token_check import TokenChecks
 from etcd_pinwheel.client.error_handler import classification
 from etcd_pinwheel.client.error_handler.size_limits import Oversized
 from etcd_pinwheel.client.operations.compare import Compare
-from etcd_pinwheel.client.watch.creations import Creations
+from etcd_pinwheel.client.watch.quirks import Quirks
 from tests.support.search.plan import App, Plan, PlannedFault
 from tests.support.search.properties import check
 from tests.support.search.runner import run
@@ -36,8 +36,8 @@ BUGS = {
     "grpc_proxy_is_not_recognized": (
         "safety.watch",
         [
-            (Creations, "is_proxied", property(lambda _: False, lambda *_: None)),
-            (Creations, "is_undecided", False),
+            (Quirks, "is_proxied", property(lambda _: False, lambda *_: None)),
+            (Quirks, "is_undecided", False),
         ],
         Plan(1, proxy="grpc_proxy", apps=(WRITER, App("slow", recipes=("slow_watch",)))),
     ),

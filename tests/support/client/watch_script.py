@@ -7,9 +7,9 @@ from random import Random
 
 from etcd_pinwheel.client.server_profile import Profile
 from etcd_pinwheel.client.streams.stream import CancelStream, OpenStream, SendMessage, SetTimer
-from etcd_pinwheel.client.watch.creations import Creations
 from etcd_pinwheel.client.watch.machine import WatchMachine
 from etcd_pinwheel.client.watch.private_range import BATCH_REVISIONS
+from etcd_pinwheel.client.watch.quirks import Quirks
 from etcd_pinwheel.client.watch.reads import (
     RangeSummary,
     ReadRevision,
@@ -24,13 +24,13 @@ from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 MEMBER_ID = 3
 
 
-class _OnEtcd(Creations):
+class _OnEtcd(Quirks):
     profile = expected = property(lambda self: Profile.ETCD, lambda self, found: None)
 
 
 def without_probes(machine):
     """Return the machine as if it knew that its server is etcd, for tests that script watch IDs."""
-    machine._creations = _OnEtcd()
+    machine._quirks.__class__ = _OnEtcd
     return machine
 
 

@@ -5,7 +5,8 @@ from contextlib import ExitStack
 import pytest
 
 from etcd_pinwheel import Client, PermissionDenied
-from etcd_pinwheel.client.watch.creations import FIRST_ASSIGNED_ID, MAX_IN_FLIGHT
+from etcd_pinwheel.client.watch.creations import MAX_IN_FLIGHT
+from etcd_pinwheel.client.watch.quirks import FIRST_ASSIGNED_ID
 from etcd_pinwheel.server_stub.local import FaultProxy
 from tests.support.client.grpc_proxy import grpc_proxy
 from tests.support.secured.etcds import ALICE, secured
