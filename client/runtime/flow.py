@@ -71,11 +71,12 @@ class Send(NamedTuple):
 class Receive(NamedTuple):
     """A step that returns a stream's next message, or None at its end. It raises AttemptFailed.
 
-    The stream is canceled if that takes longer than ``seconds``.
+    If that takes longer than ``seconds``, the runtime calls ``cancel``, which must end the stream.
     """
 
     stream: Any
     seconds: float
+    cancel: Callable[[], None]
 
 
 class LetOthersRun:

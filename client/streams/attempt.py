@@ -17,7 +17,7 @@ from ..runtime import events
 from ..runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
 from .stream import CancelStream, StreamView
 
-UNANSWERED: Final = AttemptFailed(Code.DEADLINE_EXCEEDED, "stream not answered")
+UNANSWERED: Final = AttemptFailed(Code.DEADLINE_EXCEEDED, "no response arrived in time")
 
 
 class StreamAttempt:
@@ -98,6 +98,10 @@ class StreamAttempt:
             self._caller.reject(self.token, self.endpoint)
         self.cancel()
 
+    def expire(self) -> None:
+        """Cancel the stream, because a response has not arrived in time."""
+        self.drop(CancelStream(unanswered=True))
+
     def cancel_if_client_closed(self) -> None:
         """Handle a drain for a stream that cannot move: cancel it only if the client is closed."""
         if self._caller.channel.closed:
@@ -105,9 +109,9 @@ class StreamAttempt:
 
     def metadata(self, own: Metadata = ()) -> Metadata:
         """Return the metadata to open the stream with, after the ``on_stream`` hooks have run."""
-        if self.token is not None and self._subchannel is not None:
-            reject_if_known(self._subchannel, self.token)
         if self.token is not None:
+            assert self._subchannel is not None
+            reject_if_known(self._subchannel, self.token)
             own = override(own, self.token.metadata)
         return self._caller.stream_metadata(self._rpc, self.endpoint, own)
 
@@ -175,17 +179,17 @@ class StreamAttempt:
             )
         if self._owes_report:
             self._report(subchannel, failure or Failure.CANCELLED)
-        if self.dropped is None or self.dropped != CancelStream():
-            refused = self.dropped is not None and self.dropped.token_refused
-            reason = (
-                "token refused" if refused else str(failed) if failed else self._reason(subchannel)
-            )
+        if (reason := self._reason(subchannel, failed)) is not None:
             events.stream_moved(self._rpc.path, self.endpoint, reason)
             self._caller.observer.stream_moved(self._rpc.name, self.endpoint)
         return error
 
-    def _reason(self, subchannel: Subchannel) -> str:
-        """Return the reason to log for a stream that ended without a failure."""
+    def _reason(self, subchannel: Subchannel, failed: AttemptFailed | None) -> str | None:
+        """Return the reason to log for the stream's end, or None if it was no longer needed."""
+        if failed is not None:
+            return failed.text
+        if self.dropped is not None:
+            return "token refused" if self.dropped.token_refused else None
         if not self.moved:
             return "ended by the server"
         is_removed = not self._caller.channel.has_endpoint(subchannel.url)

@@ -37,7 +37,7 @@ class RangeStream:
 
     def take(self, count: int, deadline: float) -> Flow[tuple[list[KeyValue], bool]]:
         """Return the next keys, and whether more follow. Raises AttemptFailed."""
-        caller = self._caller
+        caller, attempt = self._caller, self._attempt
         kvs: list[KeyValue] = []
         while True:
             end = self._position + count - len(kvs)
@@ -45,10 +45,10 @@ class RangeStream:
             if end < len(self._chunk):
                 self._position = end
                 return kvs, True
-            message = yield Receive(self._attempt.stream, caller.left(deadline))
+            message = yield Receive(attempt.stream, caller.left(deadline), attempt.cancel)
             if message is None:
                 return kvs, False
-            self._attempt.answered()
+            attempt.answered()
             if caller.key_prefix is not None:
                 caller.key_prefix.remove_from(message)
             self._chunk, self._position = message.range_response.kvs, 0

@@ -3,8 +3,8 @@
 The responses show one member at one moment, so a stream that breaks later cannot be resumed.
 """
 
-import math
 from collections.abc import Callable
+from math import inf
 from typing import Any, Final, TypeAlias
 
 from google.protobuf.message import Message
@@ -31,7 +31,7 @@ from ..errors import (
 )
 from ..interceptors.caller import Caller
 from ..process.clock import monotonic
-from ..runtime.flow import AttemptFailed, Flow, Metadata, Sleep
+from ..runtime.flow import AttemptFailed, Flow, Metadata, Receive, Sleep, enters_chain
 from .attempt import StreamAttempt
 
 _TRY_ELSEWHERE: Final = (
@@ -47,114 +47,109 @@ BEGIN_SHARE: Final = 0.4
 MIN_BEGIN_SECONDS: Final = 0.2
 MAX_PREPARE_SECONDS: Final = 30.0
 """The limit for a stream without a timeout."""
-_NOT_BEGUN: Final = AttemptFailed(Code.DEADLINE_EXCEEDED, "no response arrived in time")
 
 Prepare: TypeAlias = Callable[[Subchannel, Metadata, float], Flow[Metadata]]
 """A step before each attempt, with a time limit in seconds. It returns the stream's metadata, or
 fails the attempt with AttemptFailed."""
 
 
-class ServerStreamAttempt(StreamAttempt):
-    """One attempt, which is canceled if its first response does not arrive in time."""
-
-    has_begun = _timed_out = False
-
-    def __init__(self, caller: Caller, rpc: Rpc[Any, Any]) -> None:
-        super().__init__(caller, rpc)
-        self._lock = environment.new_lock()
-
-    def answered(self, response: Any = None) -> None:
-        with self._lock:
-            self.has_begun = True
-        super().answered(response)
-
-    def cancel_unless_begun(self) -> None:
-        """Cancel the stream if no response has arrived yet."""
-        with self._lock:
-            self._timed_out = not self.has_begun
-        if self._timed_out:
-            self.cancel()
-
-    @property
-    def own_failure(self) -> AttemptFailed | None:
-        """The failure if the client canceled the stream, or else None."""
-        if self._timed_out:
-            return _NOT_BEGUN
-        return self.closed_failure if self.cancelled_here else None
-
-
-class ServerStreamSource:
-    """Chooses the endpoint of each attempt, and decides whether there is another one."""
+class ServerStream:
+    """One such stream. A driver runs :meth:`open`, reads the rest, and calls :meth:`finish`."""
 
     def __init__(
-        self, caller: Caller, rpc: Rpc[Any, Any], endpoint: str | None, timeout: Duration | None
+        self,
+        caller: Caller,
+        rpc: Rpc[Any, Any],
+        request: Message,
+        endpoint: str | None,
+        timeout: Duration | None,
     ) -> None:
-        self._rpc = rpc
         self._caller = caller
+        self._rpc = rpc
+        self._request = request
         self._endpoint = endpoint
+        self._attempt = StreamAttempt(caller, rpc)
         self._backoff = BackoffSequence(environment.new_random(), max_seconds=1.0)
         self._tried: list[str] = []
         self._token_rejections = TokenRejections()
-        started = monotonic()
-        allowed_seconds = caller.resolve_timeout(timeout)
-        self._begin_by = started + allowed_seconds
-        self._end_by = math.inf if timeout is None else started + allowed_seconds
+        self._begin_by = monotonic() + caller.resolve_timeout(timeout)
+        self._end_by = inf if timeout is None else self._begin_by
 
-    @property
-    def left_seconds(self) -> float | None:
-        """The stream's remaining time, or None for no limit."""
-        left = max(0.0, self._end_by - monotonic())
-        return None if left == math.inf else left
-
-    @property
-    def begin_seconds(self) -> float:
-        """How long the first response may take, leaving time to try another endpoint."""
-        left = max(MIN_BEGIN_SECONDS, self._begin_by - monotonic())
-        is_only_one = self._endpoint is not None or self._caller.channel.size < 2
-        return left if is_only_one else max(MIN_BEGIN_SECONDS, BEGIN_SHARE * left)
-
-    @property
-    def prepare_seconds(self) -> float:
-        """How long :data:`Prepare` may take. Behind a proxy, a retry can reach another member."""
-        return min(max(MIN_BEGIN_SECONDS, BEGIN_SHARE * self._left_to_begin), MAX_PREPARE_SECONDS)
-
-    @property
-    def is_picked(self) -> bool:
-        """Whether the balancer chooses the endpoint."""
-        return self._endpoint is None
-
-    def pick(self, attempt: StreamAttempt) -> Flow[Subchannel]:
-        """Choose the endpoint for an attempt, and get its token."""
-        attempt.token = yield from self._caller.stream_token(self._rpc, self._left_to_begin)
-        if self._endpoint is not None:
+    @enters_chain
+    def open(self, prepare: Prepare | None) -> Flow[Any]:
+        """Try endpoints until one responds. Return its first response, or None if it has none."""
+        while True:
+            subchannel = yield from self._pick()
             try:
-                subchannel = yield from reach(self._caller.channel, self._endpoint, self._begin_by)
-            except KeyError:
-                text = f"{self._endpoint} is not among the client's endpoints"
-                raise InvalidArgument(text) from None
-            # If the balancer keeps no connection there, this one was only just opened
-            while (
-                subchannel.handle is not None
-                and not subchannel.handle.is_settled
-                and self._may_begin
-            ):
-                yield Sleep(MIN_POLL_SECONDS)
+                return (yield from self._begin(subchannel, prepare))
+            except AttemptFailed as failed:
+                error = self.finish(failed)
+            assert error is not None
+            yield from self._prepare_retry(error)
+
+    @property
+    def rest(self) -> Any:
+        """The iterator over the responses after the first. It raises AttemptFailed."""
+        return self._attempt.stream
+
+    def finish(self, failed: AttemptFailed | None) -> EtcdError | None:
+        """End the current attempt, and return its error if it has failed."""
+        attempt, self._attempt = self._attempt, StreamAttempt(self._caller, self._rpc)
+        if failed is not None:
+            failed = attempt.closed_failure if attempt.moved else failed.with_traceback(None)
+        attempt.cancel()
+        attempt.stream = None  # a reference would keep the gRPC channel alive
+        if error := attempt.finish(failed):
+            explain_denial(error, self._request)
+        return error
+
+    def _pick(self) -> Flow[Subchannel]:
+        """Choose the endpoint for an attempt, and get its token."""
+        caller, begin_by = self._caller, self._begin_by
+        self._attempt.token = yield from caller.stream_token(self._rpc, caller.left(begin_by))
+        if self._endpoint is None:
+            subchannel = yield from caller.pick_for_stream(
+                self._rpc, caller.left(begin_by), tried=self._tried
+            )
+            self._tried.append(subchannel.url)
             return subchannel
-        subchannel = yield from self._caller.pick_for_stream(
-            self._rpc, self._left_to_begin, tried=self._tried
-        )
-        self._tried.append(subchannel.url)
+        try:
+            subchannel = yield from reach(caller.channel, self._endpoint, begin_by)
+        except KeyError:
+            raise InvalidArgument(f"{self._endpoint} is not among the client's endpoints") from None
+        # If the balancer keeps no connection there, this one was only just opened
+        while (
+            subchannel.handle is not None
+            and not subchannel.handle.is_settled
+            and monotonic() < begin_by
+        ):
+            yield Sleep(MIN_POLL_SECONDS)
         return subchannel
 
-    @property
-    def _may_begin(self) -> bool:
-        return monotonic() < self._begin_by
+    def _begin(self, subchannel: Subchannel, prepare: Prepare | None) -> Flow[Any]:
+        """Send the request, and wait for the first response. Raises AttemptFailed."""
+        attempt, is_picked = self._attempt, self._endpoint is None
+        attempt.attach(subchannel, attempt.cancel_if_client_closed, picked=is_picked)
+        metadata = attempt.metadata()
+        if prepare is not None:  # behind a proxy, even the only endpoint has other members to try
+            seconds = min(self._share_of_time(BEGIN_SHARE), MAX_PREPARE_SECONDS)
+            metadata = yield from prepare(subchannel, metadata, seconds)
+        timeout = None if self._end_by == inf else max(0.0, self._end_by - monotonic())
+        attempt.stream = subchannel.connection.stream(
+            self._rpc, metadata, timeout, only=self._request
+        )
+        has_others = is_picked and self._caller.channel.size > 1
+        seconds = self._share_of_time(BEGIN_SHARE if has_others else 1.0)
+        response = yield Receive(attempt.stream, seconds, attempt.expire)
+        if response is not None:
+            attempt.answered()
+        return response
 
-    @property
-    def _left_to_begin(self) -> float:
-        return self._caller.left(self._begin_by)
+    def _share_of_time(self, share: float) -> float:
+        """Return a share of the seconds that remain until the stream must have begun."""
+        return max(MIN_BEGIN_SECONDS, share * (self._begin_by - monotonic()))
 
-    def prepare_retry(self, error: EtcdError, request: Message, has_begun: bool) -> Flow[None]:
+    def _prepare_retry(self, error: EtcdError) -> Flow[None]:
         """Wait before the next attempt, or raise the error if there is none."""
         now = monotonic()
         if self._caller.credentials is not None and is_about_token(error):
@@ -167,8 +162,7 @@ class ServerStreamSource:
             self._token_rejections.clear()
             may_retry = isinstance(error, _TRY_ELSEWHERE)
             delay = self._backoff.next_seconds()
-        if has_begun or not may_retry or now + delay > self._begin_by:
-            explain_denial(error, request)
+        if not may_retry or now + delay > self._begin_by:
             raise error
         if delay:
             yield Sleep(delay)

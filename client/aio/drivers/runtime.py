@@ -150,8 +150,8 @@ class AsyncRuntime:
         match step:
             case LetOthersRun():
                 await asyncio.sleep(0)
-            case Receive(stream, seconds):
-                timer = get_running_loop().call_later(min(seconds, ENDLESS_SECONDS), stream.cancel)
+            case Receive(stream, seconds, cancel):
+                timer = get_running_loop().call_later(min(seconds, ENDLESS_SECONDS), cancel)
                 try:
                     return await anext(stream, None)
                 finally:

@@ -177,8 +177,8 @@ class SyncRuntime:
                 return function()
             case LetOthersRun():
                 self.environment.sleep(0)
-            case Receive(stream, seconds):
-                return self._receive(stream, seconds)
+            case Receive(stream, seconds, cancel):
+                return self._receive(stream, seconds, cancel)
             case LookUp(resolver, name):
                 return self._look_up(resolver, name)
             case Resolve(host, port):
@@ -201,15 +201,15 @@ class SyncRuntime:
                 reject_step(step)
         return None
 
-    def _receive(self, stream: Any, seconds: float) -> Any:
+    def _receive(self, stream: Any, seconds: float, cancel: Callable[[], None]) -> Any:
         try:
             try:
-                self._timers.set(stream.cancel, monotonic() + seconds)
+                self._timers.set(cancel, monotonic() + seconds)
             except RuntimeError:  # without a thread for the timer, the wait could be endless
-                stream.cancel()
+                cancel()
             return next(stream, None)
         finally:
-            self._timers.set(stream.cancel, None)
+            self._timers.set(cancel, None)
 
     @reentrancy.reentrancy_safe
     def _look_up(self, resolver: Callable[..., Any], *name: Any) -> Any:
