@@ -51,11 +51,9 @@ from ..streams.stream import (
     CancelStream,
     Doubt,
     Notify,
-    OnExtraStream,
     OpenStream,
     Phase,
     PromoteStream,
-    SendMessage,
     StreamMachine,
 )
 from .renewal import Backlog, LossReason, Renewal
@@ -309,11 +307,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             if not is_probe:
                 renewal.sent_at = now
         stream.sent(Request(lease_id, now, renewals))
-        message = LeaseKeepAliveRequest(ID=lease_id)
-        if stream.number:
-            self._do(OnExtraStream(stream.number, SendMessage(message)))
-        else:
-            self._send(message)
+        self._send(LeaseKeepAliveRequest(ID=lease_id), stream.number)
         return renewals
 
     # Responses
@@ -449,7 +443,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
     def _open_extra(self, now: float, *, is_rival: bool = False) -> None:
         number = next(self._numbers)
         self._streams[number] = RenewalStream(number, now, is_rival)
-        self._do(OnExtraStream(number, OpenStream(is_rival)))
+        self._do(OpenStream(number, is_rival))
 
     def _close_silent_extras(self, now: float) -> None:
         """Close them without blaming the endpoint, which may only limit its streams."""
@@ -459,4 +453,4 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
     def _cancel(self, streams: Iterable[RenewalStream]) -> None:
         for stream in streams:
             del self._streams[stream.number]
-            self._do(OnExtraStream(stream.number, CancelStream()))
+            self._do(CancelStream(number=stream.number))

@@ -73,7 +73,7 @@ class Renewal:
     is_revoked_here: bool = False
     """Whether the application has asked this client to revoke it, so its loss is no incident."""
     renewed_ttl_seconds: int | None = None
-    """The TTL in the last response."""
+    """The TTL in the response to a single renewal."""
     attempts: int = 0
     """The number of requests that the server may have applied, with or without a response."""
     added_at: float = 0.0
@@ -98,9 +98,8 @@ class Renewal:
 
     def record_response(self, ttl_seconds: int, sent_at: float) -> None:
         """Record the response to a request that was sent at ``sent_at``."""
-        self.ttl_seconds = self.renewed_ttl_seconds = ttl_seconds
-        known = self.deadline if self.deadline != inf else 0.0
-        self.deadline = max(known, sent_at + ttl_seconds)
+        self.ttl_seconds = ttl_seconds
+        self.deadline = max(self.deadline, sent_at + ttl_seconds)
         self.renewed_at = sent_at
         self.next_send = sent_at + ttl_seconds / 3
         if self.sent_at > sent_at:  # a later request is still in flight
@@ -134,10 +133,8 @@ class Backlog:
         if renewal in self._entries:
             return
         # A single renewal has no known deadline, but its caller is waiting
-        deadline = min(
-            renewal.deadline,
-            renewal.added_at + UNKNOWN_TTL_RESPONSE_SECONDS if renewal.once else inf,
-        )
+        single_deadline = renewal.added_at + UNKNOWN_TTL_RESPONSE_SECONDS
+        deadline = single_deadline if renewal.once else renewal.deadline
         entry = _Entry(is_denied, deadline, next(self._order), now, renewal)
         self._entries[renewal] = entry
         heapq.heappush(self._heap, entry)

@@ -22,7 +22,6 @@ from .stream import (
     CancelStream,
     Doubt,
     Notify,
-    OnExtraStream,
     OpenStream,
     PromoteStream,
     Read,
@@ -94,23 +93,17 @@ class Pump[Q, R]:
         callbacks: list[Callable[[], None]] = []
         for action in actions:
             match action:
-                case SendMessage(message):
-                    self._send(message)
+                case SendMessage():
+                    self._send(action)
                 case Notify(subject):
                     if callback := self._callbacks.get(subject):
                         callbacks.append(callback)
                 case SetTimer(moment):
                     self._wake_at(moment)
                 case OpenStream():
-                    self._start(0, action)
+                    self._start(action)
                 case CancelStream():
                     self._cancel(action)
-                case OnExtraStream(number, SendMessage(message)):
-                    self._send(message, number)
-                case OnExtraStream(number, OpenStream() as opening):
-                    self._start(number, opening)
-                case OnExtraStream(number, CancelStream() as how):
-                    self._cancel(how, number)
                 case PromoteStream(number):
                     self._cancel(CancelStream(unanswered=True))
                     main = self._attempts[0] = self._attempts.pop(number)
@@ -209,31 +202,31 @@ class Pump[Q, R]:
 
     # Actions of the machine
 
-    def _send(self, message: Q, number: int = 0) -> None:
-        attempt = self._attempts.get(number)
+    def _send(self, action: SendMessage[Q]) -> None:
+        attempt = self._attempts.get(action.number)
         if attempt is not None and attempt.stream is not None:
-            attempt.stream.send(message)
+            attempt.stream.send(action.message)
 
     def _wake_at(self, moment: float | None) -> None:
         raise NotImplementedError
 
-    def _start(self, number: int, how: OpenStream) -> None:
+    def _start(self, how: OpenStream) -> None:
         """Open a stream. A rival avoids the others, and the main stream the endpoint it left."""
         avoided = [each.endpoint for each in self._attempts.values()] if how.is_rival else []
-        if not number:
+        if not how.number:
             avoided = [self._last_endpoint]
-        attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
-        attempt.number, attempt.avoided = number, [*filter(None, avoided)]
+        attempt = self._attempts[how.number] = StreamAttempt(self.caller, self._rpc)
+        attempt.number, attempt.avoided = how.number, [*filter(None, avoided)]
         self._open(attempt)
 
     def _open(self, attempt: StreamAttempt) -> None:
         """Start a thread or task that runs :meth:`_place`, and then reads the stream."""
         raise NotImplementedError
 
-    def _cancel(self, how: CancelStream, number: int = 0) -> None:
-        if attempt := self._attempts.pop(number, None):
-            if not number and attempt.is_served and how == CancelStream():
-                self._last_endpoint = ""  # the stream was merely idle, so the next one may return
+    def _cancel(self, how: CancelStream) -> None:
+        if attempt := self._attempts.pop(how.number, None):
+            if attempt.is_served and how == CancelStream():
+                self._last_endpoint = ""  # the main stream was only idle, so the next may return
             attempt.drop(how)
 
 

@@ -5,7 +5,7 @@ sync) reports one event at a time, and executes the returned actions in order::
 
     pump -> machine     opened, received, on_stream_end, on_timer, and the users' requests
     machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, Read, Doubt,
-                        ReportLatency, OnExtraStream, PromoteStream
+                        ReportLatency, PromoteStream
 
 Rule 2: OpenStream is followed by ``opened`` and later ``on_stream_end``, or by the latter alone.
 After CancelStream, the pump reports no further events for that stream.
@@ -13,9 +13,9 @@ After CancelStream, the pump reports no further events for that stream.
 Rule 3: ``now`` is in seconds on a single monotonic clock that includes system sleep (see
 process/clock.py).
 
-Rule 4: A machine may use numbered extra streams besides its main stream. Rule 2 applies to each of
-them, with the events ``extra_opened``, ``extra_received`` and ``on_extra_stream_end``. They are
-never reopened, and their numbers are never reused. An extra stream can replace the main one.
+Rule 4: An action names its stream by number, and the main stream has 0. Rule 2 also applies to
+extra streams, with the events ``extra_opened``, ``extra_received`` and ``on_extra_stream_end``.
+They are never reopened, and their numbers are never reused. One can replace the main stream.
 
 The phases of the main stream::
 
@@ -69,6 +69,7 @@ class Phase(Enum):
 class OpenStream:
     """Open the stream, on a different endpoint than last time if possible."""
 
+    number: int = 0
     is_rival: bool = False
     """Whether it races the other streams, which are overdue. It avoids their endpoints."""
 
@@ -78,6 +79,7 @@ class SendMessage[Q]:
     """Send a message on the open stream. Must not block."""
 
     message: Q
+    number: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,15 +90,7 @@ class CancelStream:
     """Whether the endpoint failed to respond, which counts against its health."""
     token_refused: bool = False
     """Whether the stream's token was rejected and must not be reused."""
-
-
-@dataclass(frozen=True, slots=True)
-class OnExtraStream[Q]:
-    """Execute an action on an extra stream instead of the main stream."""
-
-    number: int
-    """Positive. The main stream has number 0."""
-    action: OpenStream | SendMessage[Q] | CancelStream
+    number: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,7 +155,6 @@ type Action[Q] = (
     OpenStream
     | SendMessage[Q]
     | CancelStream
-    | OnExtraStream[Q]
     | PromoteStream
     | SetTimer
     | Notify
@@ -306,9 +299,9 @@ class StreamMachine[Q, R]:
     def _do(self, action: Action[Q]) -> None:
         self._actions.append(action)
 
-    def _send(self, message: Q) -> None:
+    def _send(self, message: Q, number: int = 0) -> None:
         self._requests += 1
-        self._actions.append(SendMessage(message))
+        self._actions.append(SendMessage(message, number))
 
     def _served(self, now: float) -> None:
         """Record that the server has responded on the stream, rather than just accepted it."""

@@ -11,7 +11,6 @@ from etcd_pinwheel.client.lease.keep_alive import KeepAliveMachine
 from etcd_pinwheel.client.lease.renewal import LossReason, Renewal
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
-    OnExtraStream,
     OpenStream,
     PromoteStream,
     SendMessage,
@@ -94,11 +93,9 @@ class Simulation:
     # The pump
 
     def do(self, actions: Any) -> None:
-        for each in actions:
-            is_extra = isinstance(each, OnExtraStream)
-            number, action = (each.number, each.action) if is_extra else (0, each)
+        for action in actions:
             match action:
-                case SendMessage(message):
+                case SendMessage(message, number):
                     self.sent.append(message.ID)
                     self._after(
                         self.one_way_seconds, self._arrive, self.streams[number], message.ID
@@ -108,13 +105,13 @@ class Simulation:
                     if time is not None:
                         assert time >= self.now, "a timer in the past is a busy loop"
                         self._at(time, self._wake, action)
-                case OpenStream():
+                case OpenStream(number):
                     assert number not in self.streams
                     stream = self.streams[number] = Stream(number, self.hangs())
                     self.opened += 1
                     self.peak_streams = max(self.peak_streams, len(self.streams))
                     self._after(0.001, self._report, stream, "opened")
-                case CancelStream(unanswered):
+                case CancelStream(unanswered, number=number):
                     self.abandoned += unanswered
                     self.streams.pop(number, None)
                 case PromoteStream(rival):

@@ -76,7 +76,7 @@ class StorePump(AsyncPump[Any, Any]):
     def report(self, event: Callable[[float], Any]) -> None:
         self._loop.call_soon(self.update, event)
 
-    def _start(self, number: int, how: Any) -> None:
+    def _start(self, how: Any) -> None:
         self.report(self.machine.opened)
 
     def _cancel(self, how: CancelStream) -> None:
@@ -85,7 +85,8 @@ class StorePump(AsyncPump[Any, Any]):
     def _wake_at(self, moment: float | None) -> None:
         """Ignore timers, because leases never expire by themselves here."""
 
-    def _send(self, message: Any) -> None:
+    def _send(self, action: Any) -> None:
+        message = action.message
         if isinstance(message, LeaseKeepAliveRequest):
             answer = LeaseKeepAliveResponse(ID=message.ID, TTL=TTL)
             self.report(partial(self.machine.received, answer))

@@ -16,7 +16,6 @@ from etcd_pinwheel.client.streams.stream import (
     CancelStream,
     Doubt,
     Notify,
-    OnExtraStream,
     OpenStream,
     Phase,
     PromoteStream,
@@ -128,7 +127,7 @@ def test_all_leases_share_one_stream(script: Script) -> None:
     for _, lease_id in script.sent:  # grows with each response
         script.respond(lease_id, 10)
     assert sorted(lease_id for _, lease_id in script.sent) == list(range(1, 101))
-    assert not any(isinstance(action, OnExtraStream) for action in script.seen)
+    assert OpenStream(1) not in script.seen
 
 
 def test_a_lease_is_lost_when_the_server_does_not_know_it(script: Script) -> None:
@@ -147,7 +146,7 @@ def race(script: Script) -> Renewal:
     script.until(105.9)
     script.seen.clear()
     script.until(106.1)
-    assert OnExtraStream(1, OpenStream(is_rival=True)) in script.seen
+    assert OpenStream(1, is_rival=True) in script.seen
     assert Doubt(seconds_left=6.0) in script.seen
     script.do(script.machine.extra_opened(1, script.now))
     return renewal
@@ -167,9 +166,8 @@ def test_a_slow_stream_can_still_renew_while_it_is_raced(script: Script) -> None
     assert CancelStream(unanswered=True) not in script.seen
     script.respond(1, 12)
     assert renewal.deadline == 104 + 12
-    extra = [each for each in script.seen if isinstance(each, OnExtraStream)]
-    opened = {each.number for each in extra if isinstance(each.action, OpenStream)}
-    assert {each.number for each in extra if each.action == CancelStream()} == opened
+    rivals = {each.number for each in script.seen if isinstance(each, OpenStream)}
+    assert {each.number for each in script.seen if isinstance(each, CancelStream)} == rivals
 
 
 def test_a_lease_is_lost_exactly_at_its_deadline(script: Script) -> None:
