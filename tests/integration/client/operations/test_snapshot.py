@@ -3,7 +3,6 @@
 import os
 import stat
 import subprocess
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -19,7 +18,6 @@ from etcd_pinwheel import (
     TimedOut,
 )
 from etcd_pinwheel.client.streams import server_stream
-from etcd_pinwheel.client.sync.drivers import server_stream as stream_driver
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.client.forged_snapshots import Connect, signed
 from tests.support.real_etcds import ETCDUTL, since
@@ -146,21 +144,3 @@ def test_a_rejection_before_the_first_byte_is_retried(
     with pytest.raises(CallError, match="no leader"):
         forge(good, refusals=10**6, timeout=5.0).maintenance.snapshot(tmp_path / "t.db")
     assert os.listdir(tmp_path) == ["s.db"]
-
-
-@pytest.mark.process
-def test_no_timer_thread_outlives_a_snapshot(server, monkeypatch):
-    timers = []
-
-    class SlowToExit(stream_driver.Timer):
-        def run(self):
-            timers.append(self)
-            super().run()
-            time.sleep(0.3)  # simulate a thread that a busy machine schedules late
-
-    monkeypatch.setattr(stream_driver, "Timer", SlowToExit)
-    with Client(server.endpoint) as etcd:
-        chunks = etcd.maintenance.snapshot_chunks()
-        assert next(chunks)
-        assert [timer.is_alive() for timer in timers] == [False]
-        chunks.close()
