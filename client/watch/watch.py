@@ -52,14 +52,6 @@ class WatchEvent:
     revision has been compacted.
     """
 
-    @staticmethod
-    def of(event: Event) -> WatchEvent:
-        """Convert a protobuf event.
-
-        :meta private:
-        """
-        return to_events((event,), has_prev_kv=True)[0]
-
     @property
     def key(self) -> bytes:
         """The key that changed."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcd_pinwheel import WatchEvent
+from etcd_pinwheel.client.watch.watch import to_events
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 
 
@@ -16,5 +16,5 @@ from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 )
 def test_event_kinds(kind, created_at, expected):
     kv = KeyValue(key=b"k", create_revision=created_at, mod_revision=7)
-    event = WatchEvent.of(Event(type=kind, kv=kv))
+    [event] = to_events([Event(type=kind, kv=kv)], has_prev_kv=True)
     assert (event.is_put, event.is_create, event.is_delete) == expected
