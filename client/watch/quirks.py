@@ -131,7 +131,7 @@ class Quirks:
 
     def heard(self, watcher: Watcher, response: WatchResponse, now: float) -> None:
         """Postpone the silence check of a watch that has received events."""
-        if self.is_proxied and response.events:
+        if self.expected is Profile.GRPC_PROXY and response.events:  # saves a call per response
             self.silences.heard(watcher, response.events[-1].kv.mod_revision, now)
 
     # Emulations
