@@ -8,8 +8,9 @@ hashed counts as a plain request. So does one whose wrong password ends the call
 application repeats.
 
 A silence is a time in which a host gets no response, not even an error, and no peer closes any of
-its connections. The bounds for a silence follow from balancers/budget.py. Once any peer responds,
-the budget allows most work, so the other bounds only reflect the backoffs.
+its connections. The bounds for a silence follow from client/liveness/budget.py and
+client/channel/spare.py. A prompt response makes most work free, so the other bounds only reflect
+the backoffs.
 
 The historical policies keep their own retries and reconnects, so only their logins are bounded.
 """
@@ -51,11 +52,11 @@ class Bound(NamedTuple):
 
 
 BOUNDS = (
-    # The overdraft is 30 RPCs, and then each kind of trial follows every 10 s at most
+    # The savings are at most 20 RPCs. The rest are trials, heartbeats and the failover of leases.
     Bound(REQUESTS, 30, 1, per_call=1, in_silence=True),
-    # It covers seven connections, and each of five endpoints is redialed every 20 s
+    # Seven trials in the first minute, and each of five endpoints is dialed every 20 s
     Bound(CONNECTIONS, 12, 0.3, in_silence=True),
-    # It covers three logins besides the first, and then one follows every 10 s
+    # A login is repeated only if it is stuck, or after its deadline
     Bound(LOGINS, 4, 0.1, in_silence=True),
     Bound(REQUESTS, 100, 5, per_call=3),
     # One endpoint at its fastest reconnect backoff, or several at their slowest
@@ -151,7 +152,7 @@ def recording(world):
                 logins.append((name, world.now, stream))
 
     def on_wrong_password(session, *_):
-        if not session._can_rotate or session._renew_below_seconds is None:
+        if not (session._can_rotate and session._has_logged_in):
             name = environment.current().name
             fatal.extend([stream for host, _, stream in logins if host == name][-1:])
 

@@ -170,10 +170,12 @@ def dropping_unsent(_, shared, is_blocked):
     shared._unsent = b""
 
 
-without_a_budget = (
-    returning("balancers.budget.Budget.allows", value=True),
-    returning("balancers.budget.Budget.allows_trial", value=True),
-)
+def unless_ejected(original, liveness):
+    if not getattr(liveness, "is_ejected", False):  # the constructor calls it too
+        original(liveness)
+
+
+without_a_budget = returning("client.liveness.budget.Budget.allows", value=True)
 
 BUGS = {
     "reads_lag_by_one_revision": Bug(
@@ -444,9 +446,7 @@ BUGS = {
     "cluster_id_is_not_checked": Bug(
         "safety.cluster",
         all_of(balances, suffers("wipe", variant="stray", seconds=8)),
-        wrapping(
-            "balancers.health_aware.balancer.Safeguards", lambda new, _, *rest: new(False, *rest)
-        ),
+        forcing("balancers.health_aware.balancer.Safeguards", verify_cluster=False),
     ),
     "leader_change_fails_writes": Bug(
         "liveness.call",
@@ -479,25 +479,25 @@ BUGS = {
     "ejection_is_permanent": Bug(
         "recovery.rotation",
         all_of(writes_often, balances, loses_a_member),
-        returning("balancers.health_aware.health.MemberHealth.recover"),
+        wrapping("client.liveness.connection.Liveness.trust", unless_ejected),
     ),
     "writes_ignore_the_leader": Bug(
         "recovery.leader", all_of(writes_often, balances), tuning(leader_aware=False)
     ),
     "requests_are_free": Bug(
-        "load.requests", all_of(balances, is_frozen), *without_a_budget, seeds=OVERLOAD_SEEDS
+        "load.requests", all_of(balances, is_frozen), without_a_budget, seeds=OVERLOAD_SEEDS
     ),
-    "connections_are_free": Bug(
+    "trial_connections_do_not_back_off": Bug(
         "load.connections",
         all_of(is_frozen, lambda plan, _: plan.has_load_balancer and plan.policy == "health_aware"),
-        *without_a_budget,
+        returning("client.channel.spare.Spare._delay", value=0.5),
         seeds=OVERLOAD_SEEDS,
     ),
     "a_slow_login_counts_as_stuck": Bug(
         "load.logins",
         all_of(suffers("overload", variant="restart", seconds=8), lambda plan, _: plan.user),
         returning("client.interceptors.race.Race._is_stuck", value=True),
-        *without_a_budget,
+        without_a_budget,
         seeds=OVERLOAD_SEEDS,
     ),
     "client_is_impatient": Bug(
