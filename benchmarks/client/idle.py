@@ -1,7 +1,7 @@
 """Measure the CPU time that idle clients cost a three-member etcd cluster, and their own process.
 
-Takes about 11 minutes, and needs Go. Each client holds a watch without events and a 30 s lease.
-The clients first wait until their probes have reached a steady rate.
+Takes about 16 minutes, and needs Go. Each client holds a watch without events and a 30 s lease.
+A measurement lasts as long as the default policy's cycle of checks, which ends with a probe.
 """
 
 import argparse
@@ -27,7 +27,7 @@ from etcd_pinwheel.server_stub.local import LocalCluster
 
 TIMEOUT_SECONDS: Final = 30.0
 TTL_SECONDS: Final = 30
-SETTLE_FACTOR: Final = 1.5
+SETTLE_FACTOR: Final = 0.2
 """The wait before a measurement, relative to its duration."""
 POLICIES: Final = ("round_robin", "health_aware")
 
@@ -93,7 +93,7 @@ def measure_async(endpoints: Sequence[str], policy: str, clients: int, seconds: 
 def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks idle", description=__doc__)
     parser.add_argument("--clients", type=int, default=300, help="number of clients")
-    parser.add_argument("--seconds", type=float, default=44.0, help="duration of a measurement")
+    parser.add_argument("--seconds", type=float, default=132.0, help="duration of a measurement")
     parser.add_argument("--write-docs", action="store_true", help="update docs/benchmarks/fleet.md")
     options = parser.parse_args(arguments)
     if options.clients < 1 or not options.seconds > 0:

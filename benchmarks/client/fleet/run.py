@@ -12,7 +12,6 @@ from typing import Final, NamedTuple
 from benchmarks.client.fleet.applications import TIMEOUT_SECONDS, Traffic
 from etcd_pinwheel import AsyncClient, Config, testing
 from etcd_pinwheel.benchmarks.failover.injector import select_members
-from etcd_pinwheel.client.channel.checks.health import HEALTH_CHECK
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.server_stub.faults import LEADER, Fault, Kind
 from etcd_pinwheel.server_stub.simulation.cluster import SimulatedCluster
@@ -85,7 +84,6 @@ class Totals(NamedTuple):
     """The work that a member has received so far."""
 
     dials: int
-    probes: int
     checks: int
     """The reads beyond the applications' own. It is too low while any of those are in flight."""
 
@@ -155,7 +153,6 @@ class Run:
             picks=by_second(traffic.picks[urls[name]] for name in order),
             dials=increases("dials"),
             held=by_second(held[name] for name in order),
-            probes=increases("probes"),
             checks=increases("checks"),
             retries=retries,
             failures=failures,
@@ -168,7 +165,7 @@ class Run:
     def _totals(self, member: testing.SimulatedMember) -> Totals:
         received = member.received()
         checks = received.rpcs["Range"] - self._traffic.reads[member.client_url]
-        return Totals(received.connections, received.rpcs[HEALTH_CHECK.name], checks)
+        return Totals(received.connections, checks)
 
     async def _application(self, cluster: SimulatedCluster) -> None:
         fleet = self._fleet
@@ -211,7 +208,6 @@ class Outcome:
     picks: list[list[int]]
     dials: list[list[int]]
     held: list[list[int]]
-    probes: list[list[int]]
     checks: list[list[int]]
     """The quorum checks."""
     retries: list[int]
@@ -257,9 +253,9 @@ class Outcome:
         return max(self.retries)
 
     @property
-    def peak_probes_after_recovery(self) -> int:
-        """The peak probes per second at the faulted member after it recovers."""
-        return max(self.probes[0][int(self.repaired_at) :])
+    def peak_checks_after_recovery(self) -> int:
+        """The peak checks per second at the faulted member after it recovers."""
+        return max(self.checks[0][int(self.repaired_at) :])
 
     def rate_before(self, counts: list[list[int]]) -> float:
         """Return the rate over all members in the last 5 s before the fault."""

@@ -57,7 +57,7 @@ def members_table(outcomes: Sequence[Outcome]) -> Table:
             "Open connections",
             "Peak load",
             "Peak connects/s, faulted / other",
-            "Peak probes/s",
+            "Peak checks/s",
             "Rebalanced after",
         ),
         [
@@ -67,14 +67,14 @@ def members_table(outcomes: Sequence[Outcome]) -> Table:
                 f"{each.connections_before:,}",
                 f"{each.peak_load:.0%}",
                 f"{each.peak_dials_after_recovery:,} / {each.peak_dials_elsewhere:,}",
-                f"{each.peak_probes_after_recovery:,}",
+                f"{each.peak_checks_after_recovery:,}",
                 seconds_or_never(each.seconds_until_even),
             )
             for each in outcomes
         ],
         "Open connections are the cluster's total before the fault. Peak load is the busiest "
         f"member's request rate over {WINDOW_SECONDS} s, relative to an even share. Connections "
-        "and probes are counted at the faulted member once it is back; those of any other member "
+        "and checks are counted at the faulted member once it is back; those of any other member "
         "count from the start of the fault. The load is rebalanced once every follower is within "
         f'{EVEN_WITHIN:.0%} of their mean; "never" means not within the run.',
     )
@@ -92,16 +92,16 @@ def overview(outcomes: Sequence[Outcome]) -> Table:
                 f"{max(each.slow / each.calls for each in runs):.1%}",
                 f"{max(each.peak_load for each in runs):.0%}",
                 fleet.extrapolated(max(each.peak_retries for each in runs)),
-                fleet.extrapolated(max(each.peak_probes_after_recovery for each in runs)),
+                fleet.extrapolated(max(each.peak_checks_after_recovery for each in runs)),
             )
         )
     return Table(
         f"{fleet.clients:,} clients, extrapolated to {fleet.extrapolated(fleet.clients)}",
-        ("Balancer", "Failed", "Slow", "Peak load", "Peak retries/s", "Peak probes/s"),
+        ("Balancer", "Failed", "Slow", "Peak load", "Peak retries/s", "Peak checks/s"),
         rows,
         f"The worst of the faults, each run once on {fleet.members} members. Slow requests took "
         "over 250 ms. Peak load is the busiest member's request rate relative to an even share. "
-        "Probes are counted at the recovered member.",
+        "Checks are counted at the recovered member.",
     )
 
 

@@ -25,7 +25,7 @@ class Chart:
 
 
 def draw(folder: Path, outcomes: Sequence[Outcome]) -> list[Path]:
-    """Chart the members' requests, their connections, and the clients' retries and probes."""
+    """Chart the members' requests, their connections, and the clients' retries and checks."""
     charts = {
         "fleet-picks": Chart(
             "Request rate",
@@ -40,10 +40,10 @@ def draw(folder: Path, outcomes: Sequence[Outcome]) -> list[Path]:
             {**MEMBERS, "new connections (cluster)": ORANGE},
         ),
         "fleet-added": Chart(
-            "Retries and probes",
+            "Retries and checks",
             "Requests per second, whole cluster",
             _added,
-            {"retries": ORANGE, "probes": VIOLET},
+            {"retries": ORANGE, "checks": VIOLET},
         ),
     }
     return [_draw(folder / f"{name}.svg", outcomes, chart) for name, chart in charts.items()]
@@ -81,7 +81,7 @@ def _connections(plot: Axes, outcome: Outcome) -> None:
 
 
 def _added(plot: Axes, outcome: Outcome) -> None:
-    plot.plot(_sums(outcome.probes), color=VIOLET)
+    plot.plot(_sums(outcome.checks), color=VIOLET)
     plot.plot(outcome.retries, color=ORANGE)
 
 

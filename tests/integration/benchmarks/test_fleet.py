@@ -87,11 +87,9 @@ def test_health_aware_fails_fewer_requests_than_round_robin_in_a_partition():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("policy", BUILT_IN)
-def test_only_health_aware_sends_probes_and_quorum_checks(policy):
+def test_only_health_aware_sends_quorum_checks(policy):
     found = outcome(policy, "partition from peers")
-    assert [any(map(any, each)) for each in (found.probes, found.checks)] == [
-        policy == "health_aware"
-    ] * 2
+    assert any(map(any, found.checks)) == (policy == "health_aware")
 
 
 @pytest.mark.slow

@@ -30,10 +30,10 @@ def failures_after(found, seconds):
 
 
 @pytest.mark.parametrize("fault", ["restart", "partition from peers"])
-def test_a_recovered_member_gets_few_probes_and_its_share_of_requests(fault):
+def test_a_recovered_member_gets_few_checks_and_its_share_of_requests(fault):
     found = run(fault, busy_fleet(seed=7))
-    assert found.rate_before(found.probes) < 0.2 * found.fleet.clients
-    assert found.peak_probes_after_recovery < 0.5 * found.fleet.clients
+    assert found.rate_before(found.checks) < 0.2 * found.fleet.clients
+    assert found.peak_checks_after_recovery < 0.5 * found.fleet.clients
     assert found.seconds_until_even is not None
     assert found.seconds_until_even <= 15
 
@@ -50,14 +50,13 @@ def test_a_simultaneous_start_and_a_restart_cause_no_lasting_overload():
     """The requests take 60% of the members' capacity, and a member's handshakes take 10 s."""
     late_failures = calls = 0
     for seed in (7, 8, 9):
-        # The run outlasts the first routine probes of the connections that were postponed
         fleet = busy_fleet(500, slowness=40, seed=seed, seconds_after=35)
         found = run("restart", fleet)
         assert found.failed < 0.02 * found.calls, seed
         assert found.held[0][-1] == fleet.clients, seed
         assert sum(found.retries[45:50]) < 0.02 * 5 * 5 * fleet.even_picks, seed
-        probes = sum(sum(each[-5:]) for each in found.probes)
-        assert probes < 0.3 * 5 * 5 * fleet.even_picks, seed
+        checks = sum(sum(each[-5:]) for each in found.checks)
+        assert checks < 0.3 * 5 * 5 * fleet.even_picks, seed
         late_failures, calls = late_failures + failures_after(found, 5), calls + found.calls
     # These hit the few clients that reconnect just before the storm, so one seed says little
     assert late_failures < 0.002 * calls
