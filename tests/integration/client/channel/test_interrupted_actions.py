@@ -167,20 +167,23 @@ def test_a_grpcio_call_that_could_be_raced_needs_no_thread(server, monkeypatch):
 
 
 @pytest.mark.process
-def test_a_candidate_that_is_closed_while_it_opens_does_not_leak(server, monkeypatch):
+def test_a_spare_that_is_closed_while_it_opens_does_not_leak(server, monkeypatch):
     with Client([server.endpoint], timeout=WAIT_SECONDS) as client:
         client.put("k", "v")
         channel, runtime, opened = client._core.caller.channel, client._core.runtime, []
-        do_open = runtime.open
+        do_open, spare = runtime.open, channel._supervisor._spare
 
         def close_and_open(subchannel, changed):
-            channel._candidates.close(subchannel.url)  # as the winning candidate's thread does
+            with channel.dispatcher.lock:
+                spare._close()  # as another thread does at the next trial
             channel.pool.close_if_idle(subchannel)
             do_open(subchannel, changed)
             opened.append(subchannel)
 
         monkeypatch.setattr(runtime, "open", close_and_open)
-        channel._candidates.open(next(iter(client.endpoints)), WAIT_SECONDS)
+        with channel.dispatcher.lock:
+            spare._dial(*channel.pool.current.values(), channel.dispatcher.clock())
+        channel.dispatcher.run()
         eventually(lambda: opened[0].handle is None)
 
 
