@@ -7,6 +7,7 @@ the random number generator.
 from .api import (
     Action,
     Balancer,
+    CheckMembers,
     Connect,
     Connected,
     Consistency,
@@ -46,6 +47,7 @@ lazy from .round_robin import RoundRobin
 __all__ = [
     "Action",
     "Balancer",
+    "CheckMembers",
     "Connect",
     "Connected",
     "Consistency",

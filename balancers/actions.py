@@ -78,6 +78,24 @@ class SetBalancerTimer:
     time: float
 
 
+@dataclass(frozen=True, slots=True)
+class CheckMembers:
+    """Action: from now on, let the driver fail over by itself, as it does for ``health_aware``.
+
+    The driver checks and ejects members, moves their streams, and appends the endpoints to avoid to
+    each pick's ``tried``. Return this action before any ``Connect``. Only the first one counts.
+
+    Args:
+        interval_seconds: The time between routine checks.
+        heartbeat_seconds: The time between the heartbeats of a watch stream, or 0 for none.
+        holds_writes: Let writes wait while no check has confirmed a leader.
+    """
+
+    interval_seconds: float
+    heartbeat_seconds: float
+    holds_writes: bool
+
+
 class FindLeader(NamedTuple):
     """Action: ask a member for its leader with Status. The result arrives as :class:`LeaderFound`.
 
@@ -90,7 +108,7 @@ class FindLeader(NamedTuple):
     timeout_seconds: float
 
 
-Action: TypeAlias = Connect | Disconnect | Drain | Probe | SetBalancerTimer
+Action: TypeAlias = Connect | Disconnect | Drain | Probe | SetBalancerTimer | CheckMembers
 
 RequestAwareAction: TypeAlias = Action | FindLeader
 """The actions of a :class:`RequestAwareBalancer`."""

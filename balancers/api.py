@@ -31,7 +31,7 @@ The built-in policies use different parts of the interface:
   ``pinned_multi`` also uses ``done`` if it switches on errors.
 - ``pinned_single`` adds ``FailedOver``, ``Probe`` (before it pins an endpoint again) and
   ``SetBalancerTimer`` (to expire entries of its unhealthy list).
-- ``health_aware`` is request-aware, and leaves failover to the driver through its ``safeguards``.
+- ``health_aware`` is request-aware, and leaves failover to the driver with ``CheckMembers``.
 """
 
 from collections.abc import Mapping, Sequence
@@ -40,6 +40,7 @@ from typing import Literal, NamedTuple, Protocol, TypeAlias
 
 from .actions import (
     Action,
+    CheckMembers,
     Connect,
     Disconnect,
     Drain,
@@ -76,6 +77,7 @@ from .events import (
 __all__ = [
     "Action",
     "Balancer",
+    "CheckMembers",
     "Connect",
     "Connected",
     "Consistency",
@@ -208,13 +210,6 @@ class Safeguards(NamedTuple):
     """The extra load that hedged reads may cause, as a fraction of the successful requests."""
     monotonic_reads: MonotonicReads = "off"
     """What to do about a serializable read that is older than a revision already seen."""
-    probe_interval: float = 0.0
-    """Seconds between routine checks. Unless it is 0, the driver fails over by itself: it checks
-    and ejects members, moves their streams, and adds them to ``tried``."""
-    stream_check_interval: float = 0.0
-    """Seconds between the requests that ask a watch stream for a sign of life, or 0 for none."""
-    holds_writes: bool = False
-    """Let writes wait while the driver's checks cannot confirm a leader."""
 
 
 class RequestAwareBalancer(Balancer, Protocol):

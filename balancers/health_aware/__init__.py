@@ -1,7 +1,7 @@
 """The ``health_aware`` policy: writes go to the leader, and reads to the nearest healthy members.
 
-This package only routes. Its ``safeguards`` ask the channel to watch the members' health
-(client/liveness), and the channel lists the endpoints to avoid in each pick's ``tried``.
+This package only routes. It asks the channel to watch the members' health (``CheckMembers`` and
+client/liveness), and the channel lists the endpoints to avoid in each pick's ``tried``.
 
 - balancer.py is the public class, and options.py has its options.
 - router.py keeps the members, and sends each kind of request to the right ones.

@@ -6,6 +6,7 @@ from typing import Final
 
 from ..api import (
     Action,
+    CheckMembers,
     Connect,
     Connected,
     Consistency,
@@ -52,16 +53,8 @@ class HealthAware:
 
     @property
     def safeguards(self) -> Safeguards:
-        """Failover, the cluster ID check, hedged reads and monotonic reads."""
-        options = self._options
-        return Safeguards(
-            verify_cluster=True,
-            hedge_ratio=options.hedge_ratio,
-            monotonic_reads=options.monotonic_reads,
-            probe_interval=options.probe_interval,
-            stream_check_interval=options.stream_check_interval,
-            holds_writes=options.leader_aware,
-        )
+        """The cluster ID check, hedged reads and monotonic reads, as the options set them."""
+        return Safeguards(True, self._options.hedge_ratio, self._options.monotonic_reads)
 
     @property
     def balances_addresses(self) -> bool:
@@ -156,8 +149,12 @@ class HealthAware:
         """
         match event:
             case EndpointsChanged(endpoints):
-                removed = self.__router.set_endpoints(event)
-                return [*map(Connect, endpoints), *(Disconnect(e, graceful=True) for e in removed)]
+                removed, options = self.__router.set_endpoints(event), self._options
+                checks = CheckMembers(
+                    options.probe_interval, options.stream_check_interval, options.leader_aware
+                )
+                disconnects = (Disconnect(each, graceful=True) for each in removed)
+                return [checks, *map(Connect, endpoints), *disconnects]
             case Connected(endpoint, identity):
                 self.__router.connected(endpoint, identity or Identity(), now)
             case Disconnected(endpoint):

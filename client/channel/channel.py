@@ -99,15 +99,11 @@ class Channel:
             new_backoff=new_backoff,
             idle_clock=self._idle_clock,
             resolves_names=resolves_names,
-            is_patient=bool(self.safeguards.probe_interval),
         )
         self._supervisor: Supervisor | None = None
-        """The driver of the liveness monitor, if the balancer's safeguards ask for one."""
-        if self.safeguards.probe_interval:
-            self._supervisor = Supervisor(
-                self.pool, *parts, self._changes, self.safeguards, self.signal, budget
-            )
-        self._monitor = self._supervisor.monitor if self._supervisor else None
+        self._monitor: Monitor[Subchannel] | None = None
+        """The liveness monitor, once the balancer has asked for one."""
+        self.heartbeat_seconds = 0.0
         self._certificate_user: CertificateUserCheck | None = None
         if self.login and self.login.username is not None:
             self._certificate_user = CertificateUserCheck(
@@ -184,7 +180,7 @@ class Channel:
         avoided = monitor.avoided_locally if request.kind is _LOCAL else monitor.avoided
         picked = self._pick(request, now, (*tried, *avoided) if avoided else tried)
         if picked is None and avoided and request.min_revision:  # only a suspect may be current
-            picked = self._pick(request, now, tried)
+            picked = self._pick(request, now, (*tried, *monitor.corrupt))
         if picked and request.is_small:
             monitor.sent(picked.liveness, request, now)
         return picked
@@ -275,7 +271,8 @@ class Channel:
         """Return whether a request that gets no subchannel is held back, or lacks a connection."""
         with self.dispatcher.lock:
             is_ready = any(each.state is State.READY for each in self.pool.current.values())
-            return is_ready and holds_request(self._balancer, request, now)
+            may_hold = self._monitor is not None and request.kind is _WRITE
+            return is_ready and (may_hold or holds_request(self._balancer, request, now))
 
     def hold_started(self, call: object) -> None:
         """Count a call as a held write until :meth:`hold_ended`."""
@@ -400,8 +397,18 @@ class Channel:
                     self.pool.drain(*subchannels)
                 case api.Probe() | api.FindLeader():
                     self._check(action)
+                case api.CheckMembers() if self._supervisor is None:
+                    self._start_monitor(action)
                 case api.SetBalancerTimer(moment):
                     self._balancer_timer_at = moment
+
+    def _start_monitor(self, settings: api.CheckMembers) -> None:
+        parts = self.pool, self.dispatcher, self.checks, self.guard, self._changes
+        supervisor = Supervisor(*parts, settings, self.signal, self.budget)
+        with self.dispatcher.lock:
+            self.pool.be_patient()
+            self.heartbeat_seconds = settings.heartbeat_seconds
+            self._supervisor, self._monitor = supervisor, supervisor.monitor
 
     def _check(self, action: health.Action) -> None:
         """Check an endpoint in the background, and report the result to the balancer."""

@@ -73,12 +73,7 @@ class Listener(Protocol):
 
 
 class Pool:
-    """The subchannels of one channel. ``idle_clock`` keeps running while the machine sleeps.
-
-    A busy member still pays for a handshake that the client has given up. So with ``is_patient``,
-    an accepted connection may finish its handshake after its endpoint counts as failing, and an
-    overdue ping closes a connection only once another one has responded.
-    """
+    """The subchannels of one channel. ``idle_clock`` keeps running while the machine sleeps."""
 
     def __init__(
         self,
@@ -91,7 +86,6 @@ class Pool:
         new_backoff: Callable[[], ReconnectBackoff],
         idle_clock: Callable[[], float],
         resolves_names: bool,
-        is_patient: bool,
     ) -> None:
         self._listener = listener
         self._runtime = runtime
@@ -99,13 +93,20 @@ class Pool:
         self._checks = checks
         self._guard = guard
         self._new_backoff = new_backoff
-        self._is_patient = is_patient
-        self._handshake_seconds = CHECK_SECONDS if is_patient else 0.0
+        self._handshake_seconds = 0.0
         self._idle_clock = idle_clock
         self.current: dict[str, Subchannel] = {}
         self.others: OrderedSet[Subchannel] = OrderedSet()
         """The spare, and the subchannels that close after their last call or stream."""
         self.resolver = Resolver(dispatcher, lambda: self.current, self.redial, resolves_names)
+
+    def be_patient(self) -> None:
+        """Keep the connections of a busy member, which pays even for an abandoned handshake.
+
+        An accepted connection may then finish its handshake after its endpoint counts as failing.
+        For overdue pings, see :meth:`.Subchannel.may_close`.
+        """
+        self._handshake_seconds = CHECK_SECONDS
 
     # Replacing. The caller holds the lock, and runs the deferred work afterward.
 
@@ -289,7 +290,6 @@ class Pool:
             if subchannel.handle is not None or subchannel.state in (State.FAILED, State.CLOSED):
                 return
             subchannel.handshake_seconds = self._handshake_seconds
-            subchannel.is_patient = self._is_patient
             problem = ""
             if name := self.resolver.names.get(subchannel.endpoint.url):
                 subchannel.addresses = name.dial(subchannel)

@@ -123,7 +123,6 @@ class Subchannel:
         """The time limit of the attempt once the server has accepted it, if that is longer."""
         self.is_accepted = False
         """Whether the transport has seen the server accept the connection."""
-        self.is_patient = False
         self.liveness = Liveness()
         self.handle: Any = None
         """The transport's :class:`.Connection`, or None if there is none."""

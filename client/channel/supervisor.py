@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from math import inf
 
-from ...balancers.api import EndpointStatus, Health, Safeguards
+from ...balancers.api import CheckMembers, EndpointStatus, Health
 from ...base import environment
 from ..liveness.budget import Budget
 from ..liveness.limits import CHECK_SECONDS
@@ -31,7 +31,7 @@ class Supervisor:
         checks: Checks,
         guard: ClusterGuard,
         changes: StateChanges,
-        settings: Safeguards,
+        settings: CheckMembers,
         signal: Signal,
         budget: Budget,
     ) -> None:
@@ -110,16 +110,14 @@ class Supervisor:
         self._dispatcher.defer(self._dispatcher.announce)
 
     def _start_check(self, subchannel: Subchannel, sent_at: float, is_probe: bool) -> None:
-        """Run without the lock. Only a full probe can clear a connection that was found unfit."""
+        """Run without the lock."""
         if self._dispatcher.closed_by is not None:
             return
         state = subchannel.liveness
 
         def check(requests: Requests) -> Flow[Health]:
-            if is_probe or (state.unfit is not None and not state.unfit.learner):
-                return (
-                    yield from health.check_health(requests, linearizable=not is_probe, brief=False)
-                )
+            if is_probe:
+                return (yield from health.check_health(requests, linearizable=True, brief=False))
             if self.monitor.searching_since == inf:  # or else the login may be held for this check
                 yield from requests.await_token()
             return (yield from health.check_quorum(requests))
@@ -127,7 +125,7 @@ class Supervisor:
         def then(result: Health) -> None:
             with self._dispatcher.lock:
                 now = self._dispatcher.clock()
-                self.monitor.checked(state, result, sent_at, now, is_probe=is_probe)
+                self.monitor.checked(state, result, sent_at, now)
                 if subchannel.state is State.READY:
                     self._changes.record_health(subchannel, result)
             self._dispatcher.publish()

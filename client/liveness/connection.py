@@ -28,8 +28,8 @@ class Liveness:
         """When the latest request was sent that reached a quorum."""
         self.checking_since = inf
         """When its one check was sent. A response to a later request makes that check void."""
-        self.retried_at = -inf
-        """When a check was last repeated behind a proxy. Only its last try shows the latency."""
+        self.asked_at = -inf
+        """When a check sent its latest request. Only that one shows the latency."""
         self.check_at = -inf
         """The earliest time for another check, after one that has failed."""
         self.round_at = inf

@@ -26,7 +26,7 @@ from math import inf
 from random import Random
 from typing import Final, Protocol
 
-from ...balancers.api import Consistency, DoneInfo, Failure, Health, PickInfo, Safeguards
+from ...balancers.api import CheckMembers, Consistency, DoneInfo, Failure, Health, PickInfo
 from .budget import Budget
 from .connection import Connection, Liveness
 from .limits import (
@@ -58,7 +58,7 @@ class Driver[C: Connection](Protocol):
         ...
 
     def check(self, connection: C, *, is_probe: bool) -> None:
-        """Start a check or a probe, and report its result to :meth:`Monitor.checked`."""
+        """Start a check, and report it to :meth:`Monitor.checked`. A probe also reads Status."""
         ...
 
     def eject(self, connection: C) -> None:
@@ -72,7 +72,7 @@ class Monitor[C: Connection]:
     def __init__(
         self,
         driver: Driver[C],
-        settings: Safeguards,
+        settings: CheckMembers,
         signal: Signal,
         budget: Budget,
         random: Random,
@@ -95,6 +95,7 @@ class Monitor[C: Connection]:
         """The endpoints that a request should use only as a last resort, worst last."""
         self.avoided_locally: tuple[str, ...] = ()
         """The same for serializable reads, which a learner can serve."""
+        self.corrupt: tuple[str, ...] = ()
         self.is_in_doubt = False
         """Whether the leader may be gone."""
         self._is_alert = False
@@ -171,18 +172,13 @@ class Monitor[C: Connection]:
         """Stop the search until something asks for it again."""
         self.searching_since = self._search_at = self.lease_deadline = inf
 
-    def checked(
-        self, state: Liveness, health: Health, sent_at: float, now: float, *, is_probe: bool
-    ) -> None:
-        """Record the result of a check, or of a routine probe, which proves no quorum."""
-        is_void = state.checking_since > sent_at
-        if not is_void:
-            state.checking_since = inf
+    def checked(self, state: Liveness, health: Health, sent_at: float, now: float) -> None:
+        """Record the result of a check."""
         self.review_at = -inf
         self._record_finding(state, health, now)
-        if is_probe or is_void:
+        if state.checking_since > sent_at:  # it is void
             return
-        sent_at = max(sent_at, state.retried_at)
+        state.checking_since, sent_at = inf, max(sent_at, state.asked_at)
         if health.answered and health.has_leader and state.unfit is None:
             if not state.is_ejected:
                 self._signal.record(sent_at, now)
@@ -193,7 +189,7 @@ class Monitor[C: Connection]:
         if self.searching_since < inf and not self._signal.was_prompt_since(sent_at - LATE_SECONDS):
             self._search_at = now  # this check has proved too little
         if now >= state.suspect_at:
-            longest = PATIENCE_SECONDS if self._budget.is_busy else self._settings.probe_interval
+            longest = PATIENCE_SECONDS if self._budget.is_busy else self._settings.interval_seconds
             state.check_at = now + min(max(now - state.since, PROMPT_SECONDS), longest)
 
     def _record_finding(self, state: Liveness, health: Health, now: float) -> None:
@@ -255,6 +251,9 @@ class Monitor[C: Connection]:
         if not has_trusted:  # silence everywhere tells no member from another
             suspects = [each for each in suspects if each.liveness.is_ejected]
         suspects.sort(key=lambda each: (each.liveness.unfit is not None, each.liveness.is_ejected))
+        self.corrupt = tuple(
+            e.url for e in suspects if e.liveness.unfit and e.liveness.unfit.corrupt
+        )
         self.avoided = tuple(each.url for each in suspects)
         self.avoided_locally = tuple(
             each.url for each in suspects if not _serves_as_learner(each.liveness, now)
@@ -315,13 +314,11 @@ class Monitor[C: Connection]:
         state, settings = connection.liveness, self._settings
         if now >= state.round_at and not state.is_checking:
             state.round_at, state.rounds = now + self._routine_interval(), state.rounds + 1
-            is_host = connection.has_movable_streams and settings.stream_check_interval
-            is_unused = now >= state.passed_at + settings.probe_interval
-            if state.rounds % ROUNDS_PER_PROBE == 0:
-                state.checking_since = now
-                self._driver.check(connection, is_probe=True)
-            elif is_unused and (is_host or state.rounds % 2 == 0):
-                self._check(connection, now)
+            is_host = connection.has_movable_streams and settings.heartbeat_seconds
+            is_unused = now >= state.passed_at + settings.interval_seconds
+            is_probe = state.rounds % ROUNDS_PER_PROBE == 0
+            if is_probe or (is_unused and (is_host or state.rounds % 2 == 0)):
+                self._check(connection, now, is_probe=is_probe)
         return state.suspect_at if state.is_checking else state.round_at
 
     def check_spare(self, connection: C, now: float) -> None:
@@ -345,15 +342,17 @@ class Monitor[C: Connection]:
             self._check(max(idle, key=lambda each: each.liveness.since), now)
             self._search_at = now + self._signal.limit(STALL_SECONDS)
 
-    def _check(self, connection: C, now: float) -> None:
+    def _check(self, connection: C, now: float, *, is_probe: bool = False) -> None:
         state = connection.liveness
         state.checking_since, state.needs_quorum = now, True
         if state.since == inf:
             state.since, state.suspect_at = now, now + max(state.limit, PROMPT_SECONDS)
-        self._driver.check(connection, is_probe=False)
+        # A read alone cannot show that a member is serving again, or is no longer corrupt
+        is_unfit = state.unfit is not None and not state.unfit.learner
+        self._driver.check(connection, is_probe=is_probe or is_unfit)
 
     def _routine_interval(self) -> float:
-        return self._settings.probe_interval * self._random.uniform(1.0, 1.0 + JITTER)
+        return self._settings.interval_seconds * self._random.uniform(1.0, 1.0 + JITTER)
 
 
 def _serves_as_learner(state: Liveness, now: float) -> bool:

@@ -26,7 +26,11 @@ def login_overdue_after(timeout: float, share: float) -> float:
     If the policy races calls, the call that waits must still have time for a second login.
     """
     seconds = STALL_SECONDS + OVERDUE_SECONDS
-    return min(seconds, max(timeout, OVERDUE_SECONDS) - PROMPT_SECONDS) if share < 1.0 else seconds
+    return (
+        min(seconds, max(timeout, OVERDUE_SECONDS) - PROMPT_SECONDS)
+        if share < 1.0
+        else PATIENCE_SECONDS
+    )
 
 
 def is_expensive(rpc: Rpc[Any, Any], request: Any) -> bool:

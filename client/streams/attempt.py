@@ -65,7 +65,7 @@ class StreamAttempt:
         if subchannel is None or self.stream is None:
             return StreamView()
         return StreamView(
-            check_seconds=channel.safeguards.stream_check_interval,
+            check_seconds=channel.heartbeat_seconds,
             revision=channel.history.revision,
             slow_seconds=channel.signal.limit(0.0),
             missing_bytes=self.stream.missing_bytes,

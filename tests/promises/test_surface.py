@@ -17,7 +17,6 @@ from typing import Any
 import pytest
 
 import etcd_pinwheel
-from etcd_pinwheel.balancers import Safeguards
 from tests.support.paths import ROOT
 from tests.support.promises import surface
 from tests.support.promises.breakage import breakage
@@ -93,17 +92,6 @@ def test_names_and_signatures_are_kept() -> None:
 @pytest.mark.parametrize("kind", NAME_LISTS)
 def test_listed_names_are_kept(kind: str) -> None:
     assert set(RELEASED[kind]) - set(NAME_LISTS[kind]()) == set()
-
-
-def test_safeguards_only_gained_fields_that_are_off_by_default() -> None:
-    assert Safeguards(True, 0.05, "strict")._asdict() == {
-        "verify_cluster": True,
-        "hedge_ratio": 0.05,
-        "monotonic_reads": "strict",
-        "probe_interval": 0.0,
-        "stream_check_interval": 0.0,
-        "holds_writes": False,
-    }
 
 
 def test_a_change_of_the_package_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -110,7 +110,7 @@ class Checks:
                 self._sampled.discard(subchannel)
                 if result.answered and result.has_leader:
                     now, state = dispatcher.clock(), subchannel.liveness
-                    tried_at = max(sent_at, state.retried_at)
+                    tried_at = max(sent_at, state.asked_at)
                     self._signal.record(tried_at, now)
                     state.latency.add(now - tried_at, now)
                     state.passed_at = max(state.passed_at, sent_at)
@@ -126,6 +126,7 @@ class Checks:
         seconds = self._signal.limit(QUICK_SECONDS)
         tries = PROXY_TRIES - 1 if subchannel.has_proxy else 0
         while True:
+            subchannel.liveness.asked_at = self._dispatcher.clock()
             try:
                 response = yield step._replace(timeout_seconds=seconds) if tries else step
                 break
@@ -137,7 +138,6 @@ class Checks:
                 if not (tries and is_unanswered(failed)):
                     raise
             step, tries = step._replace(subchannel=subchannel), tries - 1  # not an EarlyCall again
-            subchannel.liveness.retried_at = self._dispatcher.clock()
         with self._dispatcher.lock:
             if header := getattr(response, "header", None):
                 subchannel.observe_member(header.member_id)

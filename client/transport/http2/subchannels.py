@@ -76,7 +76,7 @@ class Http2Subchannels:
             early_request=subchannel.early_request,
             handshake_seconds=subchannel.handshake_seconds,
             on_accepted=subchannel.accepted,
-            may_close=subchannel.may_close if subchannel.is_patient else None,
+            may_close=subchannel.may_close if subchannel.handshake_seconds else None,
         )
         return setup, report
 

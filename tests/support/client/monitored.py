@@ -4,7 +4,15 @@ from dataclasses import dataclass, field
 from math import inf
 from random import Random
 
-from etcd_pinwheel.balancers import Consistency, DoneInfo, Failure, Health, HealthAware
+from etcd_pinwheel.balancers import (
+    Consistency,
+    DoneInfo,
+    EndpointsChanged,
+    Failure,
+    Health,
+    HealthAware,
+    HealthAwareOptions,
+)
 from etcd_pinwheel.client.liveness.budget import Budget
 from etcd_pinwheel.client.liveness.connection import Liveness
 from etcd_pinwheel.client.liveness.limits import CHECK_SECONDS
@@ -42,14 +50,16 @@ class Member:
 class Monitored:
     """Members and their monitor. ``checks``, ``probes`` and ``ejections`` list (time, URL)."""
 
-    def __init__(self, urls=MEMBERS, *, seed=0, **safeguards):
+    def __init__(self, urls=MEMBERS, *, seed=0, **options):
         self.loop = VirtualLoop(start=100.0)
         self.run = self.loop.run_for
         self.members = {url: Member(url) for url in urls}
         self.checks, self.probes, self.ejections = [], [], []
         self.signal = Signal()
         self.budget = Budget(self.signal)
-        settings = HealthAware(Random(seed)).safeguards._replace(**safeguards)
+        settings = HealthAware(Random(seed), HealthAwareOptions(**options)).update(
+            EndpointsChanged(tuple(urls)), 0
+        )[0]
         self.monitor = Monitor(self, settings, self.signal, self.budget, Random(seed))
         self._timer, self._blocked = None, []
         for url in urls:
@@ -165,10 +175,10 @@ class Monitored:
         def end(has_response):
             member.checks_sent_at.remove(sent_at)
             health = member.health if has_response else NO_RESPONSE
-            self.monitor.checked(member.liveness, health, sent_at, self.now, is_probe=is_probe)
+            self.monitor.checked(member.liveness, health, sent_at, self.now)
             self.poll()
 
-        self._exchange(member, not is_probe, CHECK_SECONDS, end)
+        self._exchange(member, True, CHECK_SECONDS, end)
 
     def eject(self, member):
         self.ejections.append((self.now, member.url))

@@ -7,6 +7,7 @@ import pytest
 
 from etcd_pinwheel.balancers import (
     Action,
+    CheckMembers,
     Connect,
     Consistency,
     Disconnect,
@@ -29,7 +30,7 @@ from tests.support.balancers.routing import MEMBERS, READ, STREAM, WRITE, A, B, 
 
 def test_endpoints_are_added_and_removed():
     client = Routing()
-    assert client.report(EndpointsChanged((B, "d"))) == [
+    assert client.report(EndpointsChanged((B, "d")))[1:] == [
         Connect(B),
         Connect("d"),
         Disconnect(A, graceful=True),
@@ -90,7 +91,7 @@ def test_an_extra_attempt_never_goes_to_an_endpoint_that_was_tried():
 # Options
 
 
-def test_the_options_become_safeguards():
+def test_the_options_become_safeguards_and_checks():
     options = {
         "hedge_ratio": 0.2,
         "monotonic_reads": "strict",
@@ -98,7 +99,8 @@ def test_the_options_become_safeguards():
         "stream_check_interval": 0,
     }
     balancer = HealthAware(Random(0), HealthAwareOptions(leader_aware=False, **options))
-    assert balancer.safeguards == Safeguards(verify_cluster=True, holds_writes=False, **options)
+    assert balancer.safeguards == Safeguards(True, 0.2, "strict")
+    assert balancer.update(EndpointsChanged(("a",)), 0)[0] == CheckMembers(7, 0, False)
 
 
 @pytest.mark.parametrize(

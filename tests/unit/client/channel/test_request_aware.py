@@ -130,7 +130,7 @@ class ForwardingWrapper:
 built_in_and_wrapped = pytest.mark.parametrize("make", [HealthAware, ForwardingWrapper])
 
 
-@built_in_and_wrapped
+@pytest.mark.parametrize("make", [HealthAware, ForwardingWrapper, Wrapper])
 def test_a_wrapper_gets_the_same_ejections_and_held_writes(make):
     harness = world_with(make)
     harness.members[A].has_quorum = False
@@ -160,4 +160,4 @@ def test_a_wrappers_checks_and_hedges_share_the_channels_budget(make):
 @built_in_and_wrapped
 def test_a_wrapper_waits_as_long_for_handshakes_and_pings(make):
     links = world_with(make).open_links
-    assert {(each.handshake_seconds, each.is_patient) for each in links} == {(CHECK_SECONDS, True)}
+    assert {each.handshake_seconds for each in links} == {CHECK_SECONDS}

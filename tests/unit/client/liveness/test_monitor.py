@@ -268,7 +268,7 @@ def test_a_write_is_not_held_if_the_budget_allows_no_check():
 
 
 def test_holding_can_be_turned_off():
-    assert not lose_leader(busy(holds_writes=False), is_killed=True).holds_write()
+    assert not lose_leader(busy(leader_aware=False), is_killed=True).holds_write()
 
 
 def test_a_lone_learner_gets_the_write_so_that_the_caller_sees_its_error():
