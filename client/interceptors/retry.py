@@ -27,7 +27,6 @@ _FINAL: Final = frozenset(
     {RetryDecision.RAISE, RetryDecision.FAIL_OVER_AND_RAISE, RetryDecision.REFRESH_TOKEN}
 )
 """REFRESH_TOKEN gets here only when the auth interceptor is absent or has given up."""
-_AWAITS_LEADER: Final = frozenset({Cause.NO_LEADER, Cause.LEARNER})
 
 BUSY_LOGIN_SECONDS: Final = 0.5
 """The delay that each attempt adds to a login which the member is too busy to commit."""
@@ -113,7 +112,7 @@ class RetryInterceptor(Interceptor):
         """
         failure, attempts = state.last, state.attempts + running
         assert failure is not None
-        retry_state.awaits_leader = failure is OVERDUE or failure.cause in _AWAITS_LEADER
+        retry_state.awaits_leader = failure is OVERDUE or failure.cause is Cause.NO_LEADER
         # A proxy without a working member responds at once, and the pinned policies have no backoff
         is_from_proxy = failure.is_proxy_outage or http_status(failure.text)
         is_instant = failure.cause is Cause.NOT_SENT or is_from_proxy
@@ -122,6 +121,10 @@ class RetryInterceptor(Interceptor):
         retry_state.min_seconds = min(repeats * MIN_POLL_SECONDS, MAX_POLL_SECONDS)
         if is_login and failure.cause is Cause.TOO_BUSY:  # it has cost a password hash
             retry_state.min_seconds = BUSY_LOGIN_SECONDS * attempts
+        if failure.cause is Cause.LEARNER and self._tracker.table.requires_leader:
+            # Once every endpoint has been tried, only a new connection or a promotion can help
+            rounds = max(attempts - self._channel.size + 1, 0)
+            retry_state.min_seconds = rounds * LONE_LEARNER_SECONDS / 10  # four fill that time
         delay = retry_state.next_delay(state.error(now, {}), attempts, self._channel.size, now)
         if delay is not None:
             url, cause = state.last_endpoint or "", failure.cause.label

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcd_pinwheel import CallError, Client, NotSent, TimedOut
+from etcd_pinwheel import CallError, Client, LearnerCannotServe, NotSent, TimedOut
 from etcd_pinwheel.client.channel.checks import health
 from etcd_pinwheel.client.liveness.budget import Budget
 from etcd_pinwheel.client.liveness.limits import PROXY_TRIES
@@ -266,6 +266,17 @@ async def test_a_new_client_leaves_the_member_that_it_reaches_first(
     await asyncio.sleep(PROMPT)
     front.backends = list(cluster)
     assert (await put).header.member_id != member.id
+
+
+async def test_a_learner_gets_few_attempts_until_a_trial_finds_a_voter(cluster, connect, front):
+    front.backends = [await cluster.add_learner()]
+    with pytest.raises(LearnerCannotServe) as raised:
+        await connect(front.endpoint).get("k")
+    assert raised.value.attempts == 5
+    get = asyncio.create_task(connect(front.endpoint).get("k", timeout=1))
+    await asyncio.sleep(PROMPT)
+    front.backends = [cluster.leader()]
+    await get
 
 
 @pytest.mark.parametrize("has_moved", [False, True])
