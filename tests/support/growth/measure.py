@@ -20,6 +20,8 @@ GATE_SIZES = (4, 40)
 FULL_SIZES = (20, 200)
 SETTLE_SECONDS = 0.5
 """The time for background work to finish, so that it counts for the operation that caused it."""
+START_SECONDS = 1.5
+"""The time in which a new client finds out that it needs no standby connection."""
 ARRIVAL_SECONDS = 0.02
 
 
@@ -88,7 +90,7 @@ class Run:
     @asynccontextmanager
     async def counting(self, operations: int, *, settle: bool = True) -> AsyncIterator[None]:
         """Record the cost of a block that performs this many operations."""
-        await asyncio.sleep(SETTLE_SECONDS)
+        await asyncio.sleep(START_SECONDS)
         before, began = await self._totals(), self.cluster.timeline.seconds
         yield
         seconds = self.cluster.timeline.seconds - began

@@ -446,7 +446,9 @@ BUGS = {
     "cluster_id_is_not_checked": Bug(
         "safety.cluster",
         all_of(balances, suffers("wipe", variant="stray", seconds=8)),
-        forcing("balancers.health_aware.balancer.Safeguards", verify_cluster=False),
+        wrapping(
+            "balancers.health_aware.balancer.Safeguards", lambda new, _, *rest: new(False, *rest)
+        ),
     ),
     "leader_change_fails_writes": Bug(
         "liveness.call",

@@ -131,6 +131,14 @@ async def test_set_endpoints_discards_the_discovered_endpoints(cluster, connect)
         await client.get("k")
 
 
+async def test_a_client_that_reaches_only_a_minority_falls_back(cluster, connect):
+    stable, (lonely, other) = cluster.load_balancer(), followers(cluster)
+    client = await discovered(cluster, await warm(connect(stable.endpoint, sync_interval=600)))
+    stable.backends = [cluster.leader(), other]
+    cluster.partition([cluster.app, lonely], stable.backends, resets=True)
+    await client.get("k", timeout=15)
+
+
 async def test_failing_endpoints_cost_the_seed_few_connections(cluster, connect):
     stable = cluster.load_balancer()
     client = await discovered(cluster, await warm(connect(stable.endpoint, sync_interval=600)))

@@ -53,7 +53,7 @@ async def test_recipes_recover(cluster, etcd, direct, breaker, caplog):
         await direct.register("db", "10.0.0.8:5432", drain=0).open()
 
         breaker.is_open = False
-        await asyncio.sleep(RECOVERY)
+        await asyncio.sleep(2 * RECOVERY)  # the copy's first attempt only finds the compaction
         assert (dict(limits), settings.current["size"], len(instances)) == ({"limits/a": 3}, 2, 1)
         assert await direct.count("services/web/", prefix=True) == await direct.count("copy/a") == 1
 
