@@ -188,6 +188,17 @@ def test_a_short_pause_opens_no_connection_of_a_blocking_client(cluster):
     assert front.accepted_connections == before
 
 
+@simulated(size=1)
+@pytest.mark.parametrize("age_seconds", [0, STANDBY], ids=["new", "settled"])
+async def test_the_trials_of_a_long_pause_end_with_it(cluster, connect, age_seconds):
+    client = await warm(connect())
+    await asyncio.sleep(age_seconds)
+    await asyncio.gather(client.get("k", timeout=20), pause_all(cluster, 13))
+    before = cluster.received(cluster.app).connections
+    await use(client, 5)
+    assert cluster.received(cluster.app).connections == before
+
+
 # Failover
 
 
