@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcd_pinwheel import NotSent, StaleRead, TimedOut
+from etcd_pinwheel import CallError, NotSent, StaleRead, TimedOut
 from etcd_pinwheel.client.channel.checks import Checks
 from etcd_pinwheel.client.liveness.budget import Budget
 from tests.support.faults.kinds import KILL, SILENT_FAULTS
@@ -139,6 +139,17 @@ async def test_a_write_is_held_only_while_a_check_is_in_flight(
         assert in_flight or not client.held_writes.current
     await asyncio.gather(*writes, return_exceptions=True)
     assert held
+
+
+async def test_writes_do_not_poll_a_cluster_without_a_quorum(cluster, etcd):
+    await warm(etcd)
+    for member in followers(cluster):
+        member.kill()
+    before = cluster.received()
+    for _ in range(8):
+        with pytest.raises(CallError):
+            await etcd.put("k", "v")
+    assert (cluster.received() - before).rpcs.total() < 20
 
 
 async def test_a_write_is_not_held_for_the_budget(cluster, etcd, monkeypatch):

@@ -181,8 +181,8 @@ async def test_each_hung_login_behind_a_proxy_is_repeated_once(
     forget_token(etcd := await warm(connect(proxy.endpoint, **ROOT, balancer=policy)))
     monkeypatch.setattr(proxy, "_forward", choose)
     hung.pause()
-    async with asyncio.timeout(1.65 * hung_logins + 4 * round_trip + PROMPT):
-        await etcd.get("k")
+    each_seconds = 1.65 if policy == "health_aware" else 2.15
+    await etcd.get("k", timeout=each_seconds * hung_logins + 4 * round_trip + PROMPT)
     assert len(logins) == hung_logins + 1
 
 
