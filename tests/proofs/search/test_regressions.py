@@ -235,18 +235,6 @@ PLANS = {
             faults=(PlannedFault("black_hole", 5.8, 28.7, targets=(1,), variant="outbound"),),
         ),
     ),
-    "candidates_back_off_too_far": (
-        "liveness.call",
-        Plan(
-            233,
-            access="checked_load_balancer",
-            apps=(App("c5", interval_seconds=1.5, mix="reads", recipes=("lock",)),),
-            faults=(
-                PlannedFault("black_hole", 7.3, 10.2, targets=(1,), variant="inbound"),
-                PlannedFault("black_hole", 8.4, 21.2, targets=(0, 2), variant="two_way"),
-            ),
-        ),
-    ),
     "deadline_timer_outlives_connection": (
         "safety.leak",
         Plan(
@@ -349,7 +337,6 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(20661, id="reconnect_aborts_slow_writes"),
         pytest.param(21628, id="lone_member_sets_the_write_baseline"),
         pytest.param(21638, id="overtaken_check_slows_the_search"),
-        pytest.param(26014, id="candidates_return_to_a_congested_member"),
         pytest.param(34010, id="election_cancels_a_watch_with_a_new_token"),
         pytest.param(36049, id="twin_keeps_its_quorum_longer"),
         pytest.param(36823, id="candidates_avoid_every_member"),
@@ -358,7 +345,6 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(38308, id="retries_stay_in_a_leaderless_zone"),
         pytest.param(44114, id="bulky_duplicates_fill_the_peer_links"),
         pytest.param(44131, id="later_outage_hides_wrong_cluster"),
-        pytest.param(44579, id="checks_miss_a_slow_disk"),
         pytest.param(45201, id="unused_stream_keeps_the_leader_silent"),
         pytest.param(45330, id="failed_race_stops_bulky_retries"),
         pytest.param(45975, id="killed_member_applies_its_queue"),

@@ -10,6 +10,8 @@ A rolling restart or leader transfer may fail only writes in flight. The exempti
   afterward. The same holds while a proxy has no routes.
 - A gRPC balancer may send every try to an unusable member, but the client must have made enough.
   It also hides a member's GOAWAY from the client.
+- Behind a TCP load balancer, two faulty members may have both the connection and its standby. The
+  client cannot tell that from a stall, so its trials come 10 s or more apart.
 """
 
 from math import inf
@@ -69,6 +71,8 @@ def _check_calls(record, app):
     failed = [call for call in record.apps[app].calls if has_failed(record, call)]
     for call in failed:
         period = record.oracle.served_throughout(app, call.start - DETECTION_SECONDS, call.end)
+        if period and _may_block_the_standby(record, period):
+            continue
         if call.is_write and call.is_unknown and app.retry == "safe":  # it cannot be retried
             is_avoidable = period and not _is_unforeseeable(call, period, failed)
         else:
@@ -76,6 +80,12 @@ def _check_calls(record, app):
         if is_avoidable and not _was_unlucky(record, call):
             states = ", ".join(record.oracle.periods(app, end=call.end)[-1].states.values())
             yield Violation("liveness.call", app, call.start, f"{call}; members: {states}")
+
+
+def _may_block_the_standby(record, period):
+    plan = record.plan
+    faulty = sum(state in (LEADERLESS, STUCK, UNREACHABLE) for state in period.states.values())
+    return faulty > 1 and plan.has_load_balancer and not plan.has_grpc_balancer
 
 
 def _was_unlucky(record, call):
@@ -115,7 +125,8 @@ def _long_service(record, app, start, end):
         may_reject = not period.reaches_majority and record.ledger.was_restored(end=period.end)
         first, last = max(start, period.start), min(end, period.end)
         is_long = last - first > DETECTION_SECONDS + MAX_WRITE_SECONDS
-        if period.is_served and is_long and not may_reject:
+        is_excused = may_reject or _may_block_the_standby(record, period)
+        if period.is_served and is_long and not is_excused:
             yield first, last, period
 
 
