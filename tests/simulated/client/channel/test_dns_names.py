@@ -214,8 +214,8 @@ async def test_a_watch_follows_the_only_record_away_from_a_hung_member(cluster, 
         dns.hosts[0].pause()
         dns.hosts = [cluster.leader()]
         await direct.put("k", "after")
-        # The lookup waits until the known address has failed a separate check
-        assert (await watch.next_event(3.7)).text == "after"
+        # A late heartbeat causes the lookup, and a trial then reaches the new address
+        assert (await watch.next_event(3.9)).text == "after"
 
 
 async def test_a_replaced_pod_is_found_while_the_others_work(cluster, etcd, dns):

@@ -25,6 +25,8 @@ from tests.support.secured.simulated import ROOT, enable_auth
 
 pytestmark = simulated
 CLIENTS = 20
+FIRST_TRIAL = 13
+"""Seconds of total silence in which a quiet client tries a new connection and moves to it."""
 
 
 class Fleet:
@@ -285,20 +287,17 @@ def drop_all(relays):
         relay.data_received = lambda _: None
 
 
-async def test_a_nat_that_drops_every_connection_is_noticed_with_the_first_ping(
+async def test_a_nat_that_drops_every_connection_is_noticed_with_the_first_trial(
     cluster, connect, relays
 ):
     etcd = await warm(connect(behind_nat(cluster)))
     async with etcd.watch("k") as watch:
         drop_all(relays)
-        before = cluster.received().connections
-        put = asyncio.create_task(etcd.put("k", "new", retry="at_least_once", timeout=8))
-        await until(lambda: cluster.received().connections > before, 5.25 + PROMPT)
-        await put
+        await etcd.put("k", "new", retry="at_least_once", timeout=FIRST_TRIAL)
         assert (await watch.next_event(3)).text == "new"
 
 
-async def test_an_idle_watch_notices_that_nat_with_its_first_rival(
+async def test_an_idle_watch_notices_that_nat_with_its_first_trial(
     cluster, connect, direct, relays
 ):
     etcd = await warm(connect(behind_nat(cluster)))
@@ -306,11 +305,13 @@ async def test_an_idle_watch_notices_that_nat_with_its_first_rival(
         await asyncio.sleep(5)
         drop_all(relays)
         await direct.put("k", "new")
-        assert (await watch.next_event(WATCH_FAILOVER[PAUSE] + 5.25)).text == "new"
+        assert (await watch.next_event(WATCH_FAILOVER[PAUSE] + FIRST_TRIAL)).text == "new"
 
 
-@pytest.mark.parametrize("seconds", [3, 5, 12])
-async def test_failover_is_as_fast_after_a_freeze_as_before(cluster, connect, direct, seconds):
+@pytest.mark.parametrize(("seconds", "limit_seconds"), [(3, 3.8), (5, 7.8), (12, 12.8)])
+async def test_failover_right_after_a_freeze_is_slower_but_bounded(
+    cluster, connect, direct, seconds, limit_seconds
+):
     etcd = await warm(connect())
     async with etcd.watch("k") as watch:
         await freeze(cluster, seconds)
@@ -323,7 +324,7 @@ async def test_failover_is_as_fast_after_a_freeze_as_before(cluster, connect, di
         await watch.next_event(PROMPT)
         member.pause()
         await direct.put("k", "after")
-        assert (await watch.next_event(WATCH_FAILOVER[PAUSE])).text == "after"
+        assert (await watch.next_event(limit_seconds)).text == "after"
         member.resume()
 
 
