@@ -18,7 +18,13 @@ from ...protos.etcdserverpb import TxnRequest, TxnResponse
 from ...protos.rpcs import KV_TXN
 from ..error_handler.classification import TOKEN_REJECTIONS, is_unanswered
 from ..liveness.budget import Budget
-from ..liveness.limits import CHECK_SECONDS, PROMPT_SECONDS, PROXY_TRIES, STALL_SECONDS
+from ..liveness.limits import (
+    CHECK_SECONDS,
+    PATIENCE_SECONDS,
+    PROMPT_SECONDS,
+    PROXY_TRIES,
+    STALL_SECONDS,
+)
 from ..liveness.signal import Signal
 from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import (
@@ -92,7 +98,7 @@ class TokenChecks:
                 return (yield step)
             if token.metadata[0] not in (step.metadata or ()):
                 return (yield step)
-            seconds = self._signal.limit(PROMPT_SECONDS)
+            seconds = self._signal.limit(PATIENCE_SECONDS)
             seconds = min(seconds, (step.timeout_seconds or inf) / 2)
             outcome = yield step._replace(overdue_after=seconds)
             if type(outcome) is InFlight:

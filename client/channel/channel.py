@@ -17,7 +17,6 @@ from ..endpoints import Endpoint, configured_url
 from ..errors import ClientClosed, ClientForked, ConfigError
 from ..liveness.budget import Budget
 from ..liveness.hedges import Hedges
-from ..liveness.limits import PATIENCE_SECONDS
 from ..liveness.signal import Signal
 from ..process import forks
 from ..process.clock import monotonic
@@ -252,14 +251,8 @@ class Channel:
             if self._supervisor:
                 self._supervisor.doubt(subchannel, self._clock(), seconds_left)
         self.dispatcher.run()
-        if subchannel.has_proxy or self.size == 1:  # or else another member is tried first
-            self._check_token(subchannel)
 
     def _check_token(self, subchannel: Subchannel) -> None:
-        # The token works, and one more request keeps retries in step with a proxy's round robin
-        has_passed = self._clock() < subchannel.liveness.passed_at + PATIENCE_SECONDS
-        if has_passed and subchannel.has_proxy:
-            return
         if (
             self.checks.tokens
             and subchannel.state is State.READY

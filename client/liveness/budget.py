@@ -16,7 +16,7 @@ First attempts, due lease renewals and their failover never ask the budget.
 from math import exp, inf
 from typing import Final
 
-from .limits import OVERDUE_SECONDS, TRIAL_SECONDS
+from .limits import OVERDUE_SECONDS, PATIENCE_SECONDS, TRIAL_SECONDS
 from .signal import Signal
 
 EARNED_PER_RESPONSE: Final = 0.1
@@ -34,7 +34,7 @@ class Budget:
         self._earned = self._saved = 0.0
         self._faded_at = -inf
         self._trial_at = -inf
-        self._trial_seconds = OVERDUE_SECONDS
+        self._trial_seconds = PATIENCE_SECONDS
 
     def earn(self, now: float) -> None:
         """Record a response."""
@@ -43,7 +43,7 @@ class Budget:
         self._earned += EARNED_PER_RESPONSE
         self._saved += EARNED_PER_RESPONSE
         if self._trial_at > -inf and not self._signal.is_slow:
-            self._trial_at, self._trial_seconds = -inf, OVERDUE_SECONDS
+            self._trial_at, self._trial_seconds = -inf, PATIENCE_SECONDS
 
     def _fade(self, now: float) -> None:
         share, self._faded_at = exp((self._faded_at - now) / TRIAL_SECONDS), now
