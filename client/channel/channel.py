@@ -17,6 +17,7 @@ from ..endpoints import Endpoint, configured_url
 from ..errors import ClientClosed, ClientForked, ConfigError
 from ..liveness.budget import Budget
 from ..liveness.hedges import Hedges
+from ..liveness.limits import TRIAL_SECONDS
 from ..liveness.signal import Signal
 from ..process import forks
 from ..process.clock import monotonic
@@ -435,6 +436,12 @@ class Channel:
     def size(self) -> int:
         """The number of endpoints, counting each address of a DNS name."""
         return len(self.pool.current)
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether the search for a connection with a quorum has outlasted any short pause."""
+        monitor = self._monitor
+        return monitor is not None and self._clock() > monitor.searching_since + TRIAL_SECONDS
 
     def has_endpoint(self, url: str) -> bool:
         """Return whether a URL is among the current endpoints."""

@@ -286,7 +286,9 @@ class Race:
         if self._is_bulky and len(self._racers) > 1:  # each copy delays all later writes
             return inf
         first, last = waiting[0].sent_at, waiting[-1].sent_at
-        delay = max(self._channel.signal.limit(self._delay), (last - first) / 2)
+        # On slow disks, writes are slow although the signal shows prompt reads
+        own_limit = waiting[-1].call.subchannel.liveness.limit
+        delay = max(self._channel.signal.limit(self._delay), own_limit, (last - first) / 2)
         return max(last, advanced_at) + delay
 
     def _may_reuse(self, used: list[Subchannel]) -> bool:

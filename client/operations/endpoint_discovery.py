@@ -251,6 +251,8 @@ class Discovery:
         """Return whether all endpoints have failed, and there are others to try."""
         if not self._fallbacks():
             return False
+        if self._caller.channel.is_stalled:  # it ejects no member unless another one responds
+            return True
         views = self._caller.channel.view()
         for each in self._endpoint_set.endpoints:
             view = views.get(each.url)
