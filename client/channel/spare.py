@@ -100,8 +100,9 @@ class Spare:
         if is_needed and has_passed and now < state.suspect_at:
             self._pool.promote(spare)
         elif not self._monitor.is_in_doubt and self._monitor.searching_since == inf:
-            if spare.member_id in reached:
-                self._misses, self._dials, self._dialed_at = (self._misses or 0) + 1, 0, -inf
+            if spare.member_id in reached and self._misses is not None:
+                self._misses = min(self._misses + 1, PROXY_TRIES)
+                self._dials, self._dialed_at = 0, -inf
             if spare.member_id in reached or len(reached) > 1:
                 self._close()
 
