@@ -286,9 +286,13 @@ class Race:
         if self._is_bulky and len(self._racers) > 1:  # each copy delays all later writes
             return inf
         first, last = waiting[0].sent_at, waiting[-1].sent_at
+        subchannel, delay = waiting[-1].call.subchannel, self._delay
+        if subchannel.has_proxy and not (self._is_expensive or self._is_login):
+            delay /= 2  # the proxy may choose the faulty member several times
         # On slow disks, writes are slow although the signal shows prompt reads
-        own_limit = waiting[-1].call.subchannel.liveness.limit
-        delay = max(self._channel.signal.limit(self._delay), own_limit, (last - first) / 2)
+        delay = max(
+            self._channel.signal.limit(delay), subchannel.liveness.limit, (last - first) / 2
+        )
         return max(last, advanced_at) + delay
 
     def _may_reuse(self, used: list[Subchannel]) -> bool:
