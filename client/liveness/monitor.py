@@ -87,6 +87,8 @@ class Monitor[C: Connection]:
         self._lost_at = -inf
         """When a connection was last lost, whose member may have been the leader."""
         self.searching_since = self._search_at = inf
+        self._has_waited = False
+        """Whether a check took so long to fail that its successor needs no budget."""
         self.lease_deadline = inf
         """When a lease that waits for the search will be lost."""
         self.review_at = -inf
@@ -191,6 +193,9 @@ class Monitor[C: Connection]:
         if now >= state.suspect_at:
             longest = PATIENCE_SECONDS if self._budget.is_busy else self._settings.interval_seconds
             state.check_at = now + min(max(now - state.since, PROMPT_SECONDS), longest)
+            # A leaderless member kept it waiting. In a gap, every write would poll that member.
+            if now - sent_at >= PATIENCE_SECONDS and not self._is_overtaken(state):
+                state.check_at, self._has_waited = now, True
 
     def _record_finding(self, state: Liveness, health: Health, now: float) -> None:
         if not health.answered:
@@ -331,13 +336,16 @@ class Monitor[C: Connection]:
         if now < self._search_at:
             return
         self._search_at = now + PROMPT_SECONDS
+        watched = self._driver.watched()
         idle = [
             each
-            for each in self._driver.watched()
+            for each in watched
             if not (each.liveness.is_checking or each.liveness.unfit)
             and not (each.liveness.suspect_at <= now < each.liveness.check_at)
         ]
-        if idle and (now < self.lease_deadline < inf or self._budget.allows(now)):
+        is_free = self._has_waited and not any(e.liveness.is_checking for e in watched)
+        self._has_waited = False
+        if idle and (is_free or now < self.lease_deadline < inf or self._budget.allows(now)):
             self._random.shuffle(idle)
             self._check(max(idle, key=lambda each: each.liveness.since), now)
             self._search_at = now + self._signal.limit(STALL_SECONDS)
