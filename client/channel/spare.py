@@ -80,7 +80,9 @@ class Spare:
 
     def connected(self, now: float) -> None:
         """Start over, because an endpoint has a new connection."""
-        self._dialed_at, self._dials, self._misses = now, 0, None
+        self._dialed_at, self._misses = now, None
+        if self._monitor.searching_since == inf:  # a proxy may rotate connections in an outage
+            self._dials = 0
 
     def poll(self, now: float) -> float:
         """Promote, close or open the spare. Return when that may next be due."""
