@@ -13,7 +13,6 @@ from ..api import (
     Endpoint,
     EndpointsChanged,
     EndpointStatus,
-    Failure,
     FindLeader,
     Identity,
     LeaderFound,
@@ -123,14 +122,12 @@ class Router:
 
     def measure(self, endpoint: Endpoint, outcome: DoneInfo, now: float) -> Sequence[FindLeader]:
         """Learn from an outcome. Return a request for the leader, if one is due."""
-        request, failure, seconds, header, lost_to_hedge = outcome
+        request, failure, seconds, header, _ = outcome
         member, kind = self._members.get(endpoint), request.kind
-        if member is None or not request.is_small:
+        if member is None or failure is not None or not request.is_small:
             return ()
-        has_failed = lost_to_hedge or failure is Failure.TIMED_OUT
-        is_sample = failure is None and now - seconds >= member.latencies[kind].sample_at
-        if is_sample or has_failed:
-            self._selectors[kind].measure(member, seconds, now, has_failed=has_failed)
+        if now - seconds >= member.latencies[kind].sample_at:
+            self._selectors[kind].measure(member, seconds, now)
         if kind is not RequestKind.WRITE or header is None or seconds > SLOW_SECONDS:
             return ()
         if len(self._members) == 1 or not self._is_leader_aware:

@@ -53,13 +53,10 @@ class Selector:
         self._picks = 0
         self._trial_at = -inf
 
-    def measure(self, member: Member, seconds: float, now: float, *, has_failed: bool) -> None:
-        """Record how long a small request took, or waited in vain."""
-        latency = member.latencies[self._kind]
-        if seconds > SLOW_SECONDS or has_failed:
-            latency.set(max(seconds, latency.seconds if has_failed else 0.0), now)
-        else:
-            latency.add(seconds, now)
+    def measure(self, member: Member, seconds: float, now: float) -> None:
+        """Record how long a small request took. A very long time shows a fault that is over."""
+        if seconds < MEMORY_SECONDS:
+            member.latencies[self._kind].add(seconds, now)
         self._candidates = ()
 
     def choose(self, candidates: Sequence[Member], now: float) -> Member:

@@ -245,7 +245,9 @@ class Race:
         last = self._racers[-1]
         if last is self._doubted:
             return inf
-        stalls_at = silent_since + self._channel.signal.limit(min(STALL_SECONDS, self._delay))
+        stalls_at = silent_since + min(
+            self._channel.budget.stall_seconds, self._channel.signal.limit(self._delay)
+        )
         if now + MIN_ATTEMPT_SECONDS < stalls_at:
             return stalls_at
         self._doubted = last

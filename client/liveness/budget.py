@@ -16,7 +16,7 @@ First attempts, due lease renewals and their failover never ask the budget.
 from math import exp, inf
 from typing import Final
 
-from .limits import OVERDUE_SECONDS, PATIENCE_SECONDS, TRIAL_SECONDS
+from .limits import OVERDUE_SECONDS, PATIENCE_SECONDS, STALL_SECONDS, TRIAL_SECONDS
 from .signal import Signal
 
 EARNED_PER_RESPONSE: Final = 0.1
@@ -54,6 +54,14 @@ class Budget:
     def is_busy(self) -> bool:
         """Whether the client has been getting more than about two responses per second."""
         return self._earned > 2
+
+    @property
+    def stall_seconds(self) -> float:
+        """The silence that justifies a look at another member.
+
+        Even one check is a lot for a quiet client, so it first waits out a brief stall.
+        """
+        return self._signal.limit(STALL_SECONDS if self.is_busy else OVERDUE_SECONDS)
 
     def has_saved(self, rpcs: float) -> bool:
         """Return whether the savings cover this many RPCs."""

@@ -27,17 +27,27 @@ class Signal(Peak):
     """The cluster's recent peak latency.
 
     A slow response does not count if a prompt one has overtaken it, because then only its member
-    was slow. An update that is lost between threads is
-    harmless.
+    was slow. An update that is lost between threads is harmless.
     """
 
-    __slots__ = ("_burst_at", "_overtaken_before", "_prompt_from", "responded_at")
+    __slots__ = (
+        "_burst_at",
+        "_overtaken_before",
+        "_prompt_from",
+        "_slow_at",
+        "_slow_until",
+        "is_slow",
+        "responded_at",
+    )
 
     def __init__(self) -> None:
         super().__init__()
         self.responded_at = -inf
         self._prompt_from = -inf
         """When the latest request was sent that got a prompt response."""
+        self.is_slow = False
+        """Whether the cluster may be overloaded, so that extra work would do harm."""
+        self._slow_at = self._slow_until = -inf
         self._burst_at = self._overtaken_before = -inf
         """When the latest burst of responses began, and ``_prompt_from`` before it."""
 
@@ -49,22 +59,19 @@ class Signal(Peak):
             self._burst_at, self._overtaken_before = now, self._prompt_from
         if sent_at >= self._overtaken_before:
             self.add(now - sent_at, now)
+            if now - sent_at > PROMPT_SECONDS:
+                # One stall is soon forgotten. A starved cluster is also prompt now and then.
+                is_repeated = self._slow_at < sent_at < self._slow_at + TRIAL_SECONDS
+                seconds = TRIAL_SECONDS if is_repeated else PATIENCE_SECONDS
+                self._slow_at, self._slow_until = now, max(self._slow_until, now + seconds)
+            self.is_slow = now <= self._slow_until
         if sent_at > self._prompt_from and now - sent_at <= PROMPT_SECONDS:
             self._prompt_from = sent_at
 
-    @property
-    def latency(self) -> float:
-        """The wait in seconds."""
-        return self.seconds
-
-    @property
-    def is_slow(self) -> bool:
-        """Whether the cluster may be overloaded, so that extra work would do harm."""
-        return self.seconds > PROMPT_SECONDS
-
     def limit(self, min_seconds: float) -> float:
         """Return a time limit for a response, which grows while the cluster is slow."""
-        return max(min_seconds, min(LATENCY_MULTIPLE * self.seconds, TRIAL_SECONDS))
+        least = max(min_seconds, PATIENCE_SECONDS) if self.is_slow else min_seconds
+        return max(least, min(LATENCY_MULTIPLE * self.seconds, TRIAL_SECONDS))
 
     def was_prompt_since(self, moment: float) -> bool:
         """Return whether a request that was sent after that moment got a prompt response."""

@@ -68,6 +68,7 @@ class StreamAttempt:
             check_seconds=channel.heartbeat_seconds,
             revision=channel.history.revision,
             slow_seconds=channel.signal.limit(0.0),
+            stall_seconds=channel.budget.stall_seconds,
             missing_bytes=self.stream.missing_bytes,
             seconds_since_pass=self._clock() - subchannel.liveness.passed_at,
             member_id=subchannel.member_id,

@@ -42,6 +42,7 @@ from ...protos.rpc import Rpc
 from ..error_handler.backoff import BackoffSequence
 from ..errors import NoLeader, TimedOut
 from ..interceptors.caller import Caller
+from ..liveness.limits import STALL_SECONDS
 from ..runtime.flow import Flow
 from ..server_profile import Profile
 
@@ -172,6 +173,8 @@ class StreamView(NamedTuple):
     """The interval of the heartbeats that the balancer wants, or 0 for none."""
     revision: int = 0
     """The highest revision that the client has seen."""
+    stall_seconds: float = STALL_SECONDS
+    """The silence that puts the connection in doubt."""
     slow_seconds: float = 0.0
     """The wait for a response that the cluster's recent latency explains."""
     missing_bytes: int = 0

@@ -230,4 +230,4 @@ class Heartbeat:
 
     @property
     def _step_seconds(self) -> float:
-        return max(RESPONSE_SECONDS, self._view.slow_seconds) / 2
+        return self._view.stall_seconds / 2
