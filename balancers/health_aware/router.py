@@ -19,7 +19,7 @@ from ..api import (
     PickInfo,
     RequestKind,
 )
-from .leader import LeaderTracker
+from .leader import LOOKUP_SECONDS, LeaderTracker
 from .options import HealthAwareOptions
 from .selection import SLOW_SECONDS, Member, Selector, in_zone
 
@@ -96,7 +96,12 @@ class Router:
             member = self._host_among(candidates)
         elif self.is_slow:
             member = self._selectors[kind].less_loaded(in_zone(candidates))
-        elif kind is RequestKind.WRITE and leader and leader in candidates:
+        elif (
+            kind is RequestKind.WRITE
+            and leader
+            and leader in candidates
+            and _takes_writes(leader, now)
+        ):
             member = leader
         else:
             member = self._selectors[kind].choose(candidates, now)
@@ -146,3 +151,10 @@ class Router:
             )
             for endpoint, member in self._members.items()
         }
+
+
+def _takes_writes(leader: Member, now: float) -> bool:
+    """Return False while writes are slow there. Followers commit without waiting for its disk."""
+    latency = leader.latencies[RequestKind.WRITE]
+    is_due_for_trial = now >= latency.sample_at + LOOKUP_SECONDS and not leader.in_flight
+    return latency.seconds <= SLOW_SECONDS or is_due_for_trial

@@ -55,8 +55,11 @@ class Selector:
 
     def measure(self, member: Member, seconds: float, now: float) -> None:
         """Record how long a small request took. A very long time shows a fault that is over."""
-        if seconds < MEMORY_SECONDS:
-            member.latencies[self._kind].add(seconds, now)
+        latency = member.latencies[self._kind]
+        if seconds <= SLOW_SECONDS:
+            latency.add(seconds, now)
+        elif seconds < MEMORY_SECONDS:
+            latency.set(seconds, now)
         self._candidates = ()
 
     def choose(self, candidates: Sequence[Member], now: float) -> Member:

@@ -59,6 +59,7 @@ MECHANISMS: Final = {
     "writes to the leader": Mechanism(
         leader.LeaderTracker, "found", _NOTHING, ["hung follower, quiet", "password, hung follower"]
     ),
+    "avoiding a slow leader": Mechanism(router, "_takes_writes", _YES, ["fsync 400ms, leader"]),
     "even load while slow": Mechanism(
         router.Router,
         "is_slow",

@@ -24,7 +24,6 @@ from ..liveness.budget import Budget
 from ..liveness.limits import (
     CHECK_SECONDS,
     OVERDUE_SECONDS,
-    PATIENCE_SECONDS,
     PROXY_TRIES,
     STALL_SECONDS,
     TRIAL_SECONDS,
@@ -155,7 +154,7 @@ class Spare:
         else:
             seconds = TRIAL_SECONDS / 3 if self._is_busy else TRIAL_SECONDS
             due_at = max(self._dialed_at, self._signal.responded_at) + self._delay(seconds)
-        last_chance_at = self._monitor.lease_deadline - PATIENCE_SECONDS
+        last_chance_at = self._monitor.lease_deadline - OVERDUE_SECONDS
         if self._dialed_at < last_chance_at or not self._dials:
             due_at = min(due_at, last_chance_at)
         if now < due_at:

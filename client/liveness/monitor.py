@@ -12,7 +12,7 @@ connection after another. A check is a linearizable read, and the budget has to 
 
 Rule 4: holding. A suspect that is not overtaken may mean that the leader is gone. A follower would
 forward a write to that leader, and leave its outcome unknown. So writes wait, but only while a
-check is in flight that can release them.
+check is in flight that can release them. On a slow cluster, silence alone holds none.
 
 Rule 5: recovery. A request in flight is the check. An overtaken connection that owes no response
 gets a real one, and it returns as soon as it responds.
@@ -89,6 +89,8 @@ class Monitor[C: Connection]:
         self.searching_since = self._search_at = inf
         self._has_waited = False
         """Whether a check took so long to fail that its successor needs no budget."""
+        self._suspects_leader = False
+        """Whether the search has a reason other than silence on a cluster that was slow anyway."""
         self.lease_deadline = inf
         """When a lease that waits for the search will be lost."""
         self.review_at = -inf
@@ -157,6 +159,7 @@ class Monitor[C: Connection]:
         """Record that a connection could not serve a call or a stream."""
         self.suspect(state, now, now, f"a request failed: {failure.name.lower()}")
         self.search(now)
+        self._suspects_leader = True
 
     def suspect(self, state: Liveness, since: float, now: float, reason: str = "") -> None:
         """Suspect a connection until it reaches a quorum. Requests after ``since`` overtake it."""
@@ -168,6 +171,7 @@ class Monitor[C: Connection]:
         """Look for a connection that reaches a quorum, because something waits for one."""
         if self.searching_since == inf:
             self.searching_since = self._search_at = now
+            self._suspects_leader = not self._signal.is_slow
         self.lease_deadline = min(self.lease_deadline, lease_deadline)
 
     def end_search(self) -> None:
@@ -269,6 +273,8 @@ class Monitor[C: Connection]:
         if not self._settings.holds_writes:
             return False
         self.search(now)
+        if not self._suspects_leader and self._lost_at <= self._passed_at:
+            return False
         self._advance_search(now)
         states = [each.liveness for each in self._driver.watched()]
         # A suspect with a pending ejection is about to be replaced by the spare connection
@@ -299,6 +305,8 @@ class Monitor[C: Connection]:
             grace = min(max(PROMPT_SECONDS, state.limit), OVERDUE_SECONDS)
             if not self._signal.was_prompt_since(state.since):
                 grace = self._signal.limit(grace)
+            if now < self.lease_deadline:  # the lease needs the rest of its time to move
+                grace = min(grace, (self.lease_deadline - now) / 4)
             state.eject_at = min(state.eject_at, now + grace)
         elif state.eject_at == inf:
             if state.is_checking:  # a routine check has found it
