@@ -98,7 +98,9 @@ class Spare:
         current, state = self._pool.current[spare.url], spare.liveness
         is_needed = current.liveness.is_ejected or current.state is not State.READY
         has_passed = state.passed_at >= min(current.liveness.since, self._monitor.searching_since)
-        if is_needed and has_passed and now < state.suspect_at:
+        if spare.info.identity and not self._is_voter(spare, spare.info.identity):
+            self._close()  # the client has followed another cluster since the spare was opened
+        elif is_needed and has_passed and now < state.suspect_at:
             self._pool.promote(spare)
         elif not self._monitor.is_in_doubt and self._monitor.searching_since == inf:
             if spare.member_id in reached and self._misses is not None:
@@ -169,6 +171,7 @@ class Spare:
         self._close()
         self._dialed_at, self._dials = now, self._dials + 1
         self._spare = Subchannel(current.endpoint, current.url, current.record, State.SPARE)
+        self._pool.others.add(self._spare)  # now, so that removing its endpoint abandons it
         self._dispatcher.defer(self._open, self._spare)
 
     def _close(self) -> None:
@@ -176,7 +179,7 @@ class Spare:
             self._pool.retire(self._spare, State.DRAINING)
 
     def _open(self, spare: Subchannel) -> None:
-        if self._dispatcher.closed_by is None:
+        if self._dispatcher.closed_by is None and spare.state is State.SPARE:
             then = partial(self._identified, self._pool.open_extra(spare))
             self._checks.start(identify, spare, then, str, CHECK_SECONDS)
 

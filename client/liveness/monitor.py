@@ -135,6 +135,8 @@ class Monitor[C: Connection]:
         """Record the outcome of any request. Return whether :meth:`poll` has to run."""
         request, failure, seconds, _, lost_to_hedge = outcome
         state.requests -= request.is_small
+        if (lost_to_hedge or failure is Failure.TIMED_OUT) and state.unfit and state.unfit.learner:
+            state.unfit = None  # a silent learner is avoided like any other ejected member
         if failure is None:
             if not request.is_small:
                 return False

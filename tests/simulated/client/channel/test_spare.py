@@ -8,6 +8,7 @@ import pytest
 
 from etcd_pinwheel import CallError, Client, LearnerCannotServe, NotSent, TimedOut
 from etcd_pinwheel.client.channel.checks import health
+from etcd_pinwheel.client.channel.spare import Spare
 from etcd_pinwheel.client.liveness.budget import Budget
 from etcd_pinwheel.client.liveness.limits import PROXY_TRIES
 from tests.support.faults.kinds import KILL, PARTITION, PAUSE
@@ -112,7 +113,7 @@ async def test_the_standby_waits_until_the_cluster_is_prompt(cluster, connect):
     await use(client, 5)
     assert front.accepted_connections == 1
     cluster.delay(cluster.app, front, 0)
-    await use(client, 15)
+    await use(client, 25)  # repeated slow responses are remembered for 10 s
     assert front.accepted_connections == 2
 
 
@@ -123,7 +124,7 @@ async def test_the_standby_takes_over_without_a_new_connection(
     client = await with_standby(cluster, connect, front, retry="exactly_once")
     standby, front.backends = followers(cluster)[1], [member]
     await inject(cluster, member, fault)
-    async with asyncio.timeout(1):
+    async with asyncio.timeout(1.5):  # a quiet client waits out a silence of 1 s
         assert (await client.put("k", "v")).header.member_id == standby.id
 
 
@@ -341,6 +342,38 @@ async def test_trials_continue_while_no_member_accepts_them(cluster, connect, me
         assert sockets(cluster) < 10
         front.backends = others
         await client.get("k", timeout=20)
+
+
+async def test_a_standby_is_closed_when_the_client_follows_another_cluster(
+    cluster, connect, member, front
+):
+    client, stray = await with_standby(cluster, connect, front), cluster.leader()
+    stray.wipe(standalone=True)
+    await stray.start()
+    await asyncio.sleep(5)
+    await client.put("k", "old")
+    front.backends = [stray]
+    cluster.reset_connections(front, member)
+    await asyncio.sleep(PROMPT)
+    assert (await client.put("k", "new")).header.member_id == stray.id
+    stray.pause()
+    with pytest.raises(TimedOut):
+        await client.get("k", timeout=15)
+
+
+def test_an_endpoint_may_be_removed_while_its_spare_is_dialed(etcd_cluster, monkeypatch):
+    def open_late(spare, subchannel):
+        monkeypatch.undo()
+        client.set_endpoints([second.endpoint])
+        spare._open(subchannel)
+
+    first, second = etcd_cluster.load_balancer("first"), etcd_cluster.load_balancer("second")
+    monkeypatch.setattr(Spare, "_open", open_late)
+    with Client(first.endpoint) as client:
+        client.put("k", "v")
+        etcd_cluster.sleep(10)
+        assert client.get("k").text == "v"
+    assert (first.accepted_connections, second.accepted_connections) == (1, 2)
 
 
 async def test_closing_the_client_closes_its_spare(cluster, connect, member, front):
