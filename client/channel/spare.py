@@ -151,11 +151,13 @@ class Spare:
         since = self._monitor.searching_since
         if not since <= self._dialed_at <= now:
             self._dialed_at, self._dials, self._is_busy = since, 0, self._budget.is_busy
-        if may_reach_more and not self._signal.is_slow:
-            due_at = self._dialed_at + self._delay(STALL_SECONDS)
-        else:
-            seconds = TRIAL_SECONDS / 3 if self._is_busy else TRIAL_SECONDS
-            due_at = max(self._dialed_at, self._signal.responded_at) + self._delay(seconds)
+        seconds = TRIAL_SECONDS / 3 if self._is_busy else TRIAL_SECONDS
+        silent_since = max(self._dialed_at, self._signal.responded_at)
+        if may_reach_more:
+            seconds = self._signal.limit(STALL_SECONDS)
+            if not self._signal.is_slow:  # a member without a quorum still serves some requests
+                silent_since = self._dialed_at
+        due_at = silent_since + self._delay(seconds)
         last_chance_at = self._monitor.lease_deadline - OVERDUE_SECONDS
         if self._dialed_at < last_chance_at or not self._dials:
             due_at = min(due_at, last_chance_at)

@@ -213,7 +213,7 @@ class Race:
         used = [each.call.subchannel for each in racers]
         if advanced_at == -inf and self._not_before < inf and self._start_hedge(used):
             return now
-        silent_since = max(advanced_at, racers[-1].sent_at)
+        silent_since = max(advanced_at, racers[-1 if self._doubted else 0].sent_at)
         recheck_at = min(self._report_stall(silent_since, now), now + PROMPT_SECONDS)
         is_final = self._not_before == inf or call.deadline - now < MIN_ATTEMPT_SECONDS
         if self._is_login:

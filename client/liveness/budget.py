@@ -16,7 +16,7 @@ First attempts, due lease renewals and their failover never ask the budget.
 from math import exp, inf
 from typing import Final
 
-from .limits import OVERDUE_SECONDS, PATIENCE_SECONDS, STALL_SECONDS, TRIAL_SECONDS
+from .limits import OVERDUE_SECONDS, STALL_SECONDS, TRIAL_SECONDS
 from .signal import Signal
 
 EARNED_PER_RESPONSE: Final = 0.1
@@ -27,14 +27,14 @@ MAX_SAVED: Final = 20.0
 class Budget:
     """A client's savings and trials. An update that is lost between threads is harmless."""
 
-    __slots__ = ("_earned", "_faded_at", "_saved", "_signal", "_trial_at", "_trial_seconds")
+    __slots__ = ("_earned", "_faded_at", "_saved", "_signal", "_trial_seconds", "_tried_at")
 
     def __init__(self, signal: Signal) -> None:
         self._signal = signal
         self._earned = self._saved = 0.0
         self._faded_at = -inf
-        self._trial_at = -inf
-        self._trial_seconds = PATIENCE_SECONDS
+        self._tried_at = -inf
+        self._trial_seconds = STALL_SECONDS
 
     def earn(self, now: float) -> None:
         """Record a response."""
@@ -42,8 +42,8 @@ class Budget:
             self._fade(now)
         self._earned += EARNED_PER_RESPONSE
         self._saved += EARNED_PER_RESPONSE
-        if self._trial_at > -inf and not self._signal.is_slow:
-            self._trial_at, self._trial_seconds = -inf, PATIENCE_SECONDS
+        if self._tried_at > -inf and not self._signal.is_slow:
+            self._tried_at, self._trial_seconds = -inf, STALL_SECONDS
 
     def _fade(self, now: float) -> None:
         share, self._faded_at = exp((self._faded_at - now) / TRIAL_SECONDS), now
@@ -79,8 +79,8 @@ class Budget:
         self._fade(now)
         if self.spend(1):
             return True
-        if now < self._trial_at:
+        if now < self._tried_at + (TRIAL_SECONDS if self._signal.is_slow else self._trial_seconds):
             return False
-        self._trial_at = now + (TRIAL_SECONDS if self._signal.is_slow else self._trial_seconds)
+        self._tried_at = now
         self._trial_seconds = min(2 * self._trial_seconds, TRIAL_SECONDS)
         return True

@@ -96,6 +96,9 @@ class Heartbeat:
         """The last revision that was given up on. After a restore, no member has it."""
         self._refresh_at = -inf
         self._is_behind = False
+        self._skips_check = False
+        """Whether the next stream reopens at once if it never responds. With the same requests
+        between all streams, a proxy's round robin could choose the same member every time."""
         self._exceeded_seconds = 0.0
         """The limit that the current silence has exceeded, or 0."""
         self._catch_up_seconds = 0.0
@@ -132,7 +135,7 @@ class Heartbeat:
 
     def heard(self, message: WatchResponse, now: float) -> None:
         """Record a message. Only the header of a response has the member's current revision."""
-        self._heard_at = now
+        self._heard_at, self._skips_check = now, False
         if message.created or message.watch_id == NO_ID:
             self._on_response(message, now)
         if self.is_waiting and not self._is_behind:
@@ -169,6 +172,9 @@ class Heartbeat:
             self._step, self._late_at = _Step.DOUBT, now
         elif self._step is _Step.AWAIT_CHECK and now - view.seconds_since_pass >= self._late_at:
             return self._on_overtaken(now)
+        elif self._skips_check:
+            self._skips_check = False
+            return True
         elif self._is_behind or self.try_give_up(now):
             self._ping(now)  # a lagging member may have caught up
             self._do(Doubt())
@@ -192,6 +198,7 @@ class Heartbeat:
             self.rest(now)
             return not is_own_member
         if not is_own_member:
+            self._skips_check = True
             return True
         if now - self._heard_at >= BUSY_SECONDS:
             self._exceeded_seconds = BUSY_SECONDS

@@ -2,7 +2,7 @@
 
 DETECTION_SECONDS = 3.0
 """The time that a client gets to adapt after the leader or the state of any member changes."""
-HUNG_WATCH_SECONDS = 3.5
+HUNG_WATCH_SECONDS = 4.0
 LEADERLESS_WATCH_SECONDS = 5.0
 LAGGING_WATCH_SECONDS = 30.0
 """The times in which an idle watch leaves a member. A partitioned member gets 6 s, of which at

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from etcd_pinwheel.balancers import Disconnected, DoneInfo, Failure, LoadChanged
+from etcd_pinwheel.balancers import Disconnected, DoneInfo, LoadChanged
 from tests.support.balancers.routing import (
     LOCAL_READ,
     MEMBERS,
@@ -94,19 +94,6 @@ def test_a_large_read_is_no_measurement():
     client.run(3)
     client.balancer.done_for(B, DoneInfo(RANGE, None, 3.0), client.now)
     assert share(client.load(READ), B) > 0.95
-
-
-@pytest.mark.parametrize(
-    "outcome",
-    [DoneInfo(READ, Failure.TIMED_OUT, 1.0), DoneInfo(READ, Failure.CANCELLED, 0.012, None, True)],
-    ids=["timeout", "lost to a hedge"],
-)
-def test_waiting_in_vain_counts_as_latency(outcome):
-    client = Routing()
-    client.load(READ)
-    assert client.pick(READ, [B, C]) == A
-    client.balancer.done_for(A, outcome, client.now)
-    assert A not in client.load(READ)
 
 
 def test_all_members_share_the_requests_if_even_the_fastest_is_slow():

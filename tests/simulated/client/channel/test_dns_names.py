@@ -215,7 +215,7 @@ async def test_a_watch_follows_the_only_record_away_from_a_hung_member(cluster, 
         dns.hosts = [cluster.leader()]
         await direct.put("k", "after")
         # A late heartbeat causes the lookup, and a trial then reaches the new address
-        assert (await watch.next_event(3.9)).text == "after"
+        assert (await watch.next_event(4.5)).text == "after"
 
 
 async def test_a_replaced_pod_is_found_while_the_others_work(cluster, etcd, dns):

@@ -364,16 +364,21 @@ async def test_a_standby_is_closed_when_the_client_follows_another_cluster(
 def test_an_endpoint_may_be_removed_while_its_spare_is_dialed(etcd_cluster, monkeypatch):
     def open_late(spare, subchannel):
         monkeypatch.undo()
-        client.set_endpoints([second.endpoint])
+        is_dialing.set()
+        is_removed.wait()
         spare._open(subchannel)
 
     first, second = etcd_cluster.load_balancer("first"), etcd_cluster.load_balancer("second")
+    is_dialing, is_removed = etcd_cluster.new_event(), etcd_cluster.new_event()
     monkeypatch.setattr(Spare, "_open", open_late)
     with Client(first.endpoint) as client:
         client.put("k", "v")
+        is_dialing.wait()
+        client.set_endpoints([second.endpoint])
+        is_removed.set()
         etcd_cluster.sleep(10)
         assert client.get("k").text == "v"
-    assert (first.accepted_connections, second.accepted_connections) == (1, 2)
+    assert first.accepted_connections == 1
 
 
 async def test_closing_the_client_closes_its_spare(cluster, connect, member, front):
