@@ -24,6 +24,7 @@ from ..liveness.budget import Budget
 from ..liveness.limits import (
     CHECK_SECONDS,
     OVERDUE_SECONDS,
+    PATIENCE_SECONDS,
     PROXY_TRIES,
     STALL_SECONDS,
     TRIAL_SECONDS,
@@ -31,6 +32,7 @@ from ..liveness.limits import (
 from ..liveness.monitor import JITTER, Monitor
 from ..liveness.signal import Signal
 from ..runtime.dispatcher import Dispatcher
+from ..server_profile import Profile
 from .checks import Checks
 from .checks.identity import identify, is_direct
 from .cluster_guard import ClusterGuard
@@ -69,7 +71,9 @@ class Spare:
         self._is_busy = False
         """Whether a handshake is small compared with the client's traffic before the search."""
         self._misses: int | None = None
-        """The spares that have reached the same member, or None before the member list is read."""
+        """The spares in a row that reached the same member; None before the member list is read."""
+        self._is_direct = False
+        """Whether the member list shows that the address leads to only one member."""
 
     @property
     def connection(self) -> Subchannel | None:
@@ -79,7 +83,7 @@ class Spare:
 
     def connected(self, now: float) -> None:
         """Start over, because an endpoint has a new connection."""
-        self._dialed_at, self._misses = now, None
+        self._dialed_at, self._misses, self._is_direct = now, None, False
         if self._monitor.searching_since == inf:  # a proxy may rotate connections in an outage
             self._dials = 0
 
@@ -106,15 +110,17 @@ class Spare:
             if spare.member_id in reached and self._misses is not None:
                 self._misses = min(self._misses + 1, PROXY_TRIES)
                 self._dials, self._dialed_at = 0, -inf
+            elif self._misses:
+                self._misses = 0
             if spare.member_id in reached or len(reached) > 1:
                 self._close()
 
     def _poll_standby(self, now: float) -> float:
         """Apply rule 1."""
         current = next(iter(self._pool.current.values()), None)
-        if current is None or current.state is not State.READY or current.has_proxy:
+        if current is None or current.state is not State.READY or _is_proxied(current):
             return inf
-        if self._misses == PROXY_TRIES:
+        if self._is_direct or self._misses == PROXY_TRIES:
             return inf
         if now < (due_at := self._dialed_at + self._delay(OVERDUE_SECONDS)):
             return due_at
@@ -131,7 +137,7 @@ class Spare:
 
     def _listed(self, is_one_member: bool) -> None:
         with self._dispatcher.lock:
-            self._misses, self._dialed_at = PROXY_TRIES if is_one_member else 0, -inf
+            self._is_direct, self._dialed_at = is_one_member, -inf
         self._dispatcher.run()
 
     def _poll_trial(self, reached: set[int | str], now: float) -> float:
@@ -147,19 +153,23 @@ class Spare:
         # A member that has never responded may be the spare's
         if (spare := self.connection) and open_ones[0].member_id:
             reached = reached | {spare.member_id}
-        may_reach_more = len(reached) == 1 and self._misses != PROXY_TRIES
+        may_reach_more = len(reached) == 1 and not self._is_direct
         since = self._monitor.searching_since
         if not since <= self._dialed_at <= now:
             self._dialed_at, self._dials, self._is_busy = since, 0, self._budget.is_busy
         seconds = TRIAL_SECONDS / 3 if self._is_busy else TRIAL_SECONDS
         silent_since = max(self._dialed_at, self._signal.responded_at)
         if may_reach_more:
-            seconds = self._signal.limit(STALL_SECONDS)
+            # A load balancer may choose differently once a member fails, and a proxy may hang too
+            is_unlikely = self._misses == PROXY_TRIES or _is_proxied(open_ones[0])
+            seconds = self._signal.limit(PATIENCE_SECONDS if is_unlikely else STALL_SECONDS)
             if not self._signal.is_slow:  # a member without a quorum still serves some requests
                 silent_since = self._dialed_at
         due_at = silent_since + self._delay(seconds)
-        last_chance_at = self._monitor.lease_deadline - OVERDUE_SECONDS
-        if self._dialed_at < last_chance_at or not self._dials:
+        # A lease cannot wait that long. The standby gets its turn first, since a dial closes it.
+        last_chance_at = max(self._monitor.lease_deadline - OVERDUE_SECONDS, since + STALL_SECONDS)
+        may_help = may_reach_more or self._signal.responded_at < since
+        if may_help and self._dialed_at < last_chance_at:
             due_at = min(due_at, last_chance_at)
         if now < due_at:
             return due_at
@@ -202,6 +212,11 @@ class Spare:
         if identity.is_learner or spare.info.lacks_etcd:
             return False
         return self._guard.cluster_id in (0, identity.cluster_id)
+
+
+def _is_proxied(subchannel: Subchannel) -> bool:
+    """Return whether a proxy chooses the member, so that connections do not differ by member."""
+    return subchannel.has_proxy or subchannel.info.profile is Profile.GRPC_PROXY
 
 
 def _is_unknown(reason: str) -> bool:

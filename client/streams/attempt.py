@@ -7,7 +7,7 @@ from ...balancers.api import DoneInfo, Failure, ResponseHeader
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..auth.token import Token, reject_if_known
-from ..channel.subchannel import StreamRegistration, Subchannel
+from ..channel.subchannel import State, StreamRegistration, Subchannel
 from ..error_handler.request_kinds import STREAM
 from ..errors import EtcdError
 from ..interceptors.caller import Caller
@@ -64,13 +64,16 @@ class StreamAttempt:
         channel, subchannel = self._caller.channel, self._subchannel
         if subchannel is None or self.stream is None:
             return StreamView()
+        checked = subchannel
+        if subchannel.state is State.DRAINING:  # after a proxy's GOAWAY, its successor is checked
+            checked = channel.pool.current.get(subchannel.url, subchannel)
         return StreamView(
             check_seconds=channel.heartbeat_seconds,
             revision=channel.history.revision,
             slow_seconds=channel.signal.limit(0.0),
             stall_seconds=channel.budget.stall_seconds,
             missing_bytes=self.stream.missing_bytes,
-            seconds_since_pass=self._clock() - subchannel.liveness.passed_at,
+            seconds_since_pass=self._clock() - checked.liveness.passed_at,
             member_id=subchannel.member_id,
             has_proxy=subchannel.has_proxy,
             profile=subchannel.info.profile,

@@ -104,7 +104,7 @@ def test_the_gets_of_a_blocking_client_are_retried_too(cluster, proxy):
         assert successes >= 98
 
 
-@pytest.mark.parametrize(("round_trip", "seconds"), [(0.2, 3.2), (0.3, 8)])
+@pytest.mark.parametrize(("round_trip", "seconds"), [(0.2, 5), (0.3, 8)])
 async def test_a_distant_client_leaves_a_hung_proxy(cluster, connect, proxy, round_trip, seconds):
     spare, address = cluster.grpc_balancer("spare"), cluster.load_balancer()
     address.backends = [proxy]

@@ -344,6 +344,16 @@ async def test_trials_continue_while_no_member_accepts_them(cluster, connect, me
         await client.get("k", timeout=20)
 
 
+@pytest.mark.parametrize("ttl", [2, 4])
+async def test_a_short_lease_does_not_close_the_standby(cluster, connect, member, front, ttl):
+    client = await with_standby(cluster, connect, front)
+    front.backends = [member]
+    async with client.lease(ttl) as lease:
+        member.pause()
+        await asyncio.sleep(3 * ttl)
+        assert not lease.lost.is_set()
+
+
 async def test_a_standby_is_closed_when_the_client_follows_another_cluster(
     cluster, connect, member, front
 ):

@@ -94,6 +94,19 @@ async def test_streams_leave_a_faulted_follower_in_time(cluster, connect, via, f
         route.member.resume()
 
 
+async def test_a_watch_that_has_outlasted_a_goaway_leaves_a_hung_member(cluster, connect):
+    route, writer = Route(cluster), connect(cluster.leader().endpoint)
+    route.proxy.max_requests = 20
+    client = connect(route.endpoint)
+    async with client.watch("a") as watch:
+        for _ in range(25):
+            await client.get("k")
+        route.proxy.backends = others(cluster, route.member)
+        route.member.pause()
+        await writer.put("a", "v")
+        await watch.next_event(WATCH_FAILOVER[PAUSE] + PROMPT)
+
+
 @pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
 async def test_new_streams_do_not_fall_into_step_with_a_round_robin(cluster, connect, login):
     if login:
