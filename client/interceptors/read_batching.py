@@ -45,9 +45,11 @@ MAX_GETS: Final = 64
 """The size limit of a batch. With several batches in flight, client and server work in parallel."""
 SAME_DEADLINE_SECONDS: Final = 0.05
 """A get whose deadline is at most this much after the sender's would fail in the same way."""
-LEARNER_SECONDS: Final = 60.0
-"""The time for which serializable gets are sent singly after a learner, which serves no
-transactions, has rejected a batch."""
+SINGLY_SECONDS: Final = 60.0
+"""The period without batching for gets whose batch would probably fail again. It applies to the
+keys of a batch that timed out, of which one may be too large for the link. It also applies to all
+serializable gets after a learner, which serves no transactions, has rejected a batch."""
+MAX_SUSPECTS: Final = 1024
 _SHARED_ERRORS: Final = (
     ConnectionLost,
     NoLeader,
@@ -83,7 +85,9 @@ class ReadBatchingInterceptor(Interceptor):
         self._in_progress: set[Call] = set()
         self._open: dict[Hashable, _Batch] = {}
         self._max_gets = MAX_GETS
-        self._learner_until = -inf
+        self._learner_until = self._suspects_until = -inf
+        self._suspects: set[bytes] = set()
+        """The keys of the batches that have timed out recently."""
         self._asked_for_version: set[str] = set()
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
@@ -91,6 +95,8 @@ class ReadBatchingInterceptor(Interceptor):
         if call.rpc is not KV_RANGE or request.range_end or request.revision or call.target:
             return proceed(call)
         if call.started < self._learner_until and request.serializable:
+            return proceed(call)
+        if call.started < self._suspects_until and request.key in self._suspects:
             return proceed(call)
         return self._get(call, proceed)
 
@@ -152,11 +158,13 @@ class ReadBatchingInterceptor(Interceptor):
                         batch.responses = _split(response)
         except _SHARED_ERRORS as error:
             batch.error = error.with_traceback(None)
+            if isinstance(error, TimedOut):
+                self._suspect(batch.gets)
         except CallError as error:
             if error.text == TOO_MANY_OPS.text:
                 self._max_gets = min(self._max_gets, len(batch.gets) // 2)
             elif isinstance(error, LearnerCannotServe):
-                self._learner_until = batch.gets[0].clock() + LEARNER_SECONDS
+                self._learner_until = batch.gets[0].clock() + SINGLY_SECONDS
             elif _is_unsupported(error):
                 self._max_gets = 1
         finally:
@@ -177,6 +185,13 @@ class ReadBatchingInterceptor(Interceptor):
             self._asked_for_version.discard(url)
         elif version in CRASHING_VERSIONS:
             self._max_gets = 1
+
+    def _suspect(self, gets: list[Call]) -> None:
+        now = gets[0].clock()
+        if now >= self._suspects_until or len(self._suspects) >= MAX_SUSPECTS:
+            self._suspects = set()
+        self._suspects.update(get.request.key for get in gets)
+        self._suspects_until = now + SINGLY_SECONDS
 
     def _error_of(self, call: Call, batch: _Batch) -> Exception | None:
         """Return the error of a get that has no response, or None to send the get by itself."""

@@ -114,6 +114,16 @@ async def test_one_key_does_not_fail_the_others(cluster, batching, key, error):
     assert await outcomes(map(etcd.get, [*KEYS, key])) == [*KEYS, error]
 
 
+async def test_a_key_that_is_too_large_for_the_link_fails_only_one_batch(cluster, batching):
+    etcd, _ = await batching(timeout=1)
+    await etcd.put("a/huge", bytes(300_000))
+    for member in cluster:
+        cluster.limit_bandwidth(cluster.app, member, 100_000)
+    await outcomes(map(etcd.get, [*KEYS, "a/huge"]))
+    await asyncio.sleep(10)
+    assert await outcomes(map(etcd.get, [*KEYS, "a/huge"])) == [*KEYS, TimedOut]
+
+
 @simulated("--max-txn-ops=20")
 async def test_batches_shrink_to_the_servers_limit(batching):
     etcd, sent = await batching()
