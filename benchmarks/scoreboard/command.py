@@ -126,6 +126,8 @@ def _describe(label: str, results: Results) -> str:
 def _compare_files(cells: Sequence[Cell], old: Results, new: Results) -> int:
     names = {cell.name for cell in cells}
     new = replace(new, scores=[score for score in new.scores if score.name in names])
+    if {score.title for score in new.scores}.isdisjoint(score.title for score in old.scores):
+        raise ConfigError("--compare", "the two files have none of these cells in common")
     _print([_describe("Tested", new), _describe("Earlier", old)])
     _print(_comparison_lines(old.scores, new.scores))
     return _conclude(new)

@@ -1,6 +1,5 @@
 """Decide which balancer options apply to the selected policy."""
 
-import warnings
 from collections.abc import Mapping, Sequence
 from typing import Any
 lazy from difflib import get_close_matches
@@ -10,6 +9,7 @@ from ..balancing import BUILT_IN, BalancingPolicy, policy_of
 from ..errors import ConfigError
 from .schema import POLICY_TABLES, check_table
 from .source import Source
+lazy from ...balancers.health_aware.options import REMOVED
 
 
 def options_for(policy: str | BalancingPolicy, sources: Sequence[Source]) -> dict[str, Any]:
@@ -59,11 +59,11 @@ def _is_for_another_policy(
 
 
 def _accepts(policy: str | BalancingPolicy, options: Mapping[str, Any]) -> bool:
+    if policy == "health_aware":  # the client's own balancer warns about the removed options
+        options = {name: value for name, value in options.items() if name not in REMOVED}
     try:
-        # Balancers do no I/O, so building one only validates its options. The client's own
-        # balancer warns about removed ones.
-        with warnings.catch_warnings(action="ignore", category=FutureWarning):
-            policy_of(policy).build(environment.new_random(), options)
+        # Balancers do no I/O, so building one only validates its options
+        policy_of(policy).build(environment.new_random(), options)
     except ConfigError, TypeError:  # Config reports a policy of the wrong type
         return False
     return True
