@@ -8,18 +8,29 @@ SAMPLE_SECONDS: Final = 0.01
 WEIGHT: Final = 0.2
 MEMORY_SECONDS: Final = 2.0
 """The age at which the next sample replaces the average."""
+MAX_MEMORY_SECONDS: Final = 60.0
 
 
 class Latency:
-    """An average in which one outlier counts as at most twice the usual value."""
+    """An average in which one outlier counts as at most twice the usual value.
 
-    __slots__ = ("sample_at", "seconds")
+    It expires, so that a member that was slow is tried again. Each time that such a trial confirms
+    it, it lasts twice as long, because that member is probably far away.
+    """
+
+    __slots__ = ("_memory", "expires_at", "sample_at", "seconds")
 
     def __init__(self) -> None:
         self.seconds = 0.0
         """The average, or 0 before the first sample."""
         self.sample_at = -inf
         """Only requests sent from then on are samples. Slow ones would dominate by end time."""
+        self.expires_at = -inf
+        self._memory = MEMORY_SECONDS
+
+    def current(self, now: float) -> float:
+        """Return the average, or 0 if it has expired."""
+        return self.seconds if now < self.expires_at else 0.0
 
     def add(self, seconds: float, now: float) -> None:
         """Add a sample."""
@@ -29,4 +40,9 @@ class Latency:
 
     def set(self, seconds: float, now: float) -> None:
         """Replace the average."""
+        if not self.seconds / 2 < seconds < self.seconds * 2:
+            self._memory = MEMORY_SECONDS
+        elif now >= self.expires_at:
+            self._memory = min(2 * self._memory, MAX_MEMORY_SECONDS)
         self.seconds, self.sample_at = seconds, now + SAMPLE_SECONDS
+        self.expires_at = now + self._memory

@@ -19,7 +19,7 @@ from ..api import (
     PickInfo,
     RequestKind,
 )
-from .leader import LOOKUP_SECONDS, LeaderTracker
+from .leader import LeaderTracker
 from .options import HealthAwareOptions
 from .selection import SLOW_SECONDS, Member, Selector, in_zone
 
@@ -93,7 +93,7 @@ class Router:
             return None
         kind, leader = request.kind, self._leader
         if kind is RequestKind.STREAM:
-            member = self._host_among(candidates)
+            member = self._host_among(candidates, now)
         elif self.is_slow:
             member = self._selectors[kind].less_loaded(in_zone(candidates))
         elif (
@@ -108,14 +108,14 @@ class Router:
         member.in_flight += 1
         return member.endpoint
 
-    def _host_among(self, candidates: Sequence[Member]) -> Member:
+    def _host_among(self, candidates: Sequence[Member], now: float) -> Member:
         host = self._stream_host
         if (
             not host
             or host not in candidates
             or any(each.is_local > host.is_local for each in candidates)
         ):
-            nearest = self._selectors[RequestKind.LINEARIZABLE_READ].fastest(candidates)
+            nearest = self._selectors[RequestKind.LINEARIZABLE_READ].fastest(candidates, now)
             host = self._stream_host = self._random.choice(nearest)
         return host
 
@@ -155,6 +155,4 @@ class Router:
 
 def _takes_writes(leader: Member, now: float) -> bool:
     """Return False while writes are slow there. Followers commit without waiting for its disk."""
-    latency = leader.latencies[RequestKind.WRITE]
-    is_due_for_trial = now >= latency.sample_at + LOOKUP_SECONDS and not leader.in_flight
-    return latency.seconds <= SLOW_SECONDS or is_due_for_trial
+    return leader.latencies[RequestKind.WRITE].current(now) <= SLOW_SECONDS

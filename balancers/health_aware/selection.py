@@ -5,7 +5,7 @@ Rule 1: zone. If a member in the client's zone is available, the other zones get
 Rule 2: latency. The members within a window of the fastest one share the requests. If even that one
 is slow, latency shows the load rather than the distance, and all members share them.
 
-Rule 3: trials. Now and then, a request goes to the member with the oldest measurement.
+Rule 3: trials. A member without a current measurement counts as fast.
 
 Rule 4: load. A pick draws two members at random, and takes the one with fewer requests in flight.
 """
@@ -22,8 +22,6 @@ from ..latency import MEMORY_SECONDS, Latency
 WINDOW_RATIO: Final = 1.1
 """The window extends to this multiple of the fastest latency, plus ``latency_window``."""
 SLOW_SECONDS: Final = 0.25
-PICKS_PER_TRIAL: Final = 20
-"""The minimum, which keeps a quiet client from sending most of its requests to distant members."""
 
 
 @dataclass(eq=False, slots=True)
@@ -50,8 +48,6 @@ class Selector:
         self._candidates: Sequence[Member] = ()
         self._preferred: Sequence[Member] = ()
         """The result of rules 1 and 2 for those candidates."""
-        self._picks = 0
-        self._trial_at = -inf
 
     def measure(self, member: Member, seconds: float, now: float) -> None:
         """Record how long a small request took. A very long time shows a fault that is over."""
@@ -64,12 +60,8 @@ class Selector:
 
     def choose(self, candidates: Sequence[Member], now: float) -> Member:
         """Choose one of the candidates, which must not be empty or change later."""
-        self._picks += 1
-        if self._picks > PICKS_PER_TRIAL and now >= self._trial_at:
-            self._picks, self._trial_at = 0, now + MEMORY_SECONDS
-            return min(in_zone(candidates), key=lambda each: each.latencies[self._kind].sample_at)
         if candidates is not self._candidates:
-            self._candidates, self._preferred = candidates, self.fastest(candidates)
+            self._candidates, self._preferred = candidates, self.fastest(candidates, now)
         return self.less_loaded(self._preferred)
 
     def less_loaded(self, pool: Sequence[Member]) -> Member:
@@ -81,12 +73,13 @@ class Selector:
         one, other = pool[first], pool[first - 1 - distance]
         return other if one.in_flight > other.in_flight else one
 
-    def fastest(self, candidates: Sequence[Member]) -> Sequence[Member]:
-        """Apply rules 1 and 2. A member without a measurement counts as fast."""
-        members, kind = in_zone(candidates), self._kind
-        best = min(each.latencies[kind].seconds or inf for each in members)
+    def fastest(self, candidates: Sequence[Member], now: float) -> Sequence[Member]:
+        """Apply rules 1 to 3."""
+        members = in_zone(candidates)
+        latencies = {each: each.latencies[self._kind].current(now) for each in members}
+        best = min(seconds or inf for seconds in latencies.values())
         limit = min(best * WINDOW_RATIO + self._window_seconds, SLOW_SECONDS)
-        return [each for each in members if each.latencies[kind].seconds <= limit] or members
+        return [each for each in members if latencies[each] <= limit] or members
 
 
 def in_zone(members: Sequence[Member]) -> Sequence[Member]:

@@ -21,6 +21,7 @@ from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
 from etcd_pinwheel.balancers.health_aware import leader, router, selection
+from etcd_pinwheel.balancers.latency import Latency
 from etcd_pinwheel.benchmarks.scoreboard.cells import select
 from etcd_pinwheel.benchmarks.scoreboard.report import difference_lines
 from etcd_pinwheel.benchmarks.scoreboard.run import run_cells
@@ -68,7 +69,10 @@ MECHANISMS: Final = {
     ),
     "latency window": Mechanism(selection, "WINDOW_RATIO", inf, ["far leader"]),
     "latency trials": Mechanism(
-        selection, "PICKS_PER_TRIAL", inf, ["far leader, nearest member recovers"]
+        Latency,
+        "current",
+        lambda latency, _: latency.seconds,
+        ["far leader, nearest member recovers"],
     ),
     # The monitor
     "held writes": Mechanism(Monitor, "holds_writes", _NO, ["paused leader"]),

@@ -361,6 +361,10 @@ class Pool:
             registration.subchannel.touch(self._idle_clock())
         self.close_if_idle(registration.subchannel)
 
+    def touch(self, subchannel: Subchannel) -> None:
+        """Record that a check has just used a connection. The lock is held."""
+        subchannel.touch(self._idle_clock())
+
     def drain(self, *subchannels: Subchannel) -> None:
         """Make the streams on these subchannels move."""
         with self._dispatcher.lock:

@@ -126,6 +126,8 @@ class Supervisor:
             with self._dispatcher.lock:
                 now = self._dispatcher.clock()
                 self.monitor.checked(state, result, sent_at, now)
+                if result.answered:
+                    self._pool.touch(subchannel)
                 if subchannel.state is State.READY:
                     self._changes.record_health(subchannel, result)
             self._dispatcher.publish()
