@@ -107,6 +107,12 @@ class LeaderFound(NamedTuple):
     denied: bool = False
 
 
+class HandshakeCompleted(NamedTuple):
+    """Event: an endpoint has accepted a connection, whose cluster ID check begins."""
+
+    endpoint: Endpoint
+
+
 class GoingAway(NamedTuple):
     """Event: a member with streams has sent GOAWAY. They stay on it until a :class:`Drain`."""
 
@@ -123,5 +129,5 @@ class LoadChanged(NamedTuple):
     is_slow: bool
 
 
-RequestAwareEvent: TypeAlias = Event | LeaderFound | GoingAway | LoadChanged
+RequestAwareEvent: TypeAlias = Event | LeaderFound | HandshakeCompleted | GoingAway | LoadChanged
 """The events of a :class:`RequestAwareBalancer`."""

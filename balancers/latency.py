@@ -8,7 +8,7 @@ SAMPLE_SECONDS: Final = 0.01
 WEIGHT: Final = 0.2
 MEMORY_SECONDS: Final = 2.0
 """The age at which the next sample replaces the average."""
-MAX_MEMORY_SECONDS: Final = 60.0
+MAX_MEMORY_SECONDS: Final = 600.0
 
 
 class Latency:

@@ -6,7 +6,7 @@ client/liveness), and the channel lists the endpoints to avoid in each pick's ``
 - balancer.py is the public class, and options.py has its options.
 - router.py keeps the members, and sends each kind of request to the right ones.
 - selection.py chooses among members by zone, latency and load.
-- leader.py finds the leader.
+- leader.py finds the leader, and startup.py paces a new client's connections.
 """
 
 from .balancer import HealthAware

@@ -31,6 +31,7 @@ from ..api import (
 )
 from .options import HealthAwareOptions
 from .router import Router
+from .startup import Startup
 
 
 class HealthAware:
@@ -48,6 +49,7 @@ class HealthAware:
         self._options = options = options or HealthAwareOptions()
         # Mangled, so that the attributes of a subclass cannot collide with them
         self.__router = Router(random, options)
+        self.__startup = Startup(random)
         self.__request: PickInfo | None = None
         """The request that is passing through :meth:`pick`."""
 
@@ -84,7 +86,8 @@ class HealthAware:
                 self.__router.is_slow = is_slow
             case LeaderFound():
                 self.__router.leader_found(event)
-        return self.update(event, now) if isinstance(event, Event) else ()
+        actions = self.update(event, now) if isinstance(event, Event) else ()
+        return self.__startup.pace(event, actions, now)
 
     def pick_for(
         self, request: PickInfo, now: float, tried: Sequence[Endpoint] = ()

@@ -127,12 +127,13 @@ class Router:
 
     def measure(self, endpoint: Endpoint, outcome: DoneInfo, now: float) -> Sequence[FindLeader]:
         """Learn from an outcome. Return a request for the leader, if one is due."""
-        request, failure, seconds, header, _ = outcome
+        request, failure, seconds, header, lost_to_hedge = outcome
         member, kind = self._members.get(endpoint), request.kind
-        if member is None or failure is not None or not request.is_small:
+        if member is None or not request.is_small:
             return ()
-        if now - seconds >= member.latencies[kind].sample_at:
-            self._selectors[kind].measure(member, seconds, now)
+        is_sample = failure is None and now - seconds >= member.latencies[kind].sample_at
+        if is_sample or lost_to_hedge:
+            self._selectors[kind].measure(member, seconds, now, has_lost=lost_to_hedge)
         if kind is not RequestKind.WRITE or header is None or seconds > SLOW_SECONDS:
             return ()
         if len(self._members) == 1 or not self._is_leader_aware:

@@ -49,10 +49,10 @@ class Selector:
         self._preferred: Sequence[Member] = ()
         """The result of rules 1 and 2 for those candidates."""
 
-    def measure(self, member: Member, seconds: float, now: float) -> None:
+    def measure(self, member: Member, seconds: float, now: float, *, has_lost: bool) -> None:
         """Record how long a small request took. A very long time shows a fault that is over."""
         latency = member.latencies[self._kind]
-        if seconds <= SLOW_SECONDS:
+        if seconds <= SLOW_SECONDS and not has_lost:
             latency.add(seconds, now)
         elif seconds < MEMORY_SECONDS:
             latency.set(seconds, now)

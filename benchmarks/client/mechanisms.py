@@ -7,7 +7,8 @@ each other both look useless.
 The checks of claims, tokens and the cluster ID guard correctness, so they are not listed. Two rules
 for planned maintenance have results that no cell shows: how soon a stopping member exits, and the
 writes that etcd drops during a transfer. tests/simulated/client/channel/test_maintenance.py has
-their scenarios.
+their scenarios. The pacing of a new client's connections needs the 20,000 clients of
+tests/proofs/benchmarks/test_fleet_overload.py.
 """
 
 import argparse

@@ -412,6 +412,7 @@ class Pool:
                 record.backoff.handshake_completed()
                 if record.connectivity is ConnectivityState.CONNECTING:
                     record.reason = CHECKING
+                self._listener.report(api.HandshakeCompleted(subchannel.url))
             elif is_new:
                 self._enter(subchannel, State.READY, state, "")
                 self._admit()

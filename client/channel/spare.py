@@ -40,6 +40,8 @@ from .pool import Pool
 from .subchannel import State, Subchannel
 
 MAX_DIAL_SECONDS: Final = 3 * CHECK_SECONDS
+RENEWAL_ROUND_TRIPS: Final = 6
+"""The round trips from a dial to a renewal on the new connection."""
 
 
 class Spare:
@@ -167,7 +169,10 @@ class Spare:
                 silent_since = self._dialed_at
         due_at = silent_since + self._delay(seconds)
         # A lease cannot wait that long. The standby gets its turn first, since a dial closes it.
-        last_chance_at = max(self._monitor.lease_deadline - OVERDUE_SECONDS, since + STALL_SECONDS)
+        round_trip = min(each.liveness.latency.last for each in open_ones)
+        margin = min(OVERDUE_SECONDS + RENEWAL_ROUND_TRIPS * round_trip, PATIENCE_SECONDS)
+        earliest_at = since + (PATIENCE_SECONDS if self._signal.is_slow else STALL_SECONDS)
+        last_chance_at = max(self._monitor.lease_deadline - margin, earliest_at)
         may_help = may_reach_more or self._signal.responded_at < since
         if may_help and self._dialed_at < last_chance_at:
             due_at = min(due_at, last_chance_at)

@@ -111,6 +111,8 @@ class Monitor[C: Connection]:
         """Start watching a connection."""
         state = connection.liveness
         state.latency.add(round_trip, now)
+        if round_trip > PROMPT_SECONDS:  # a new client may get no other sign of an overload
+            self._signal.record(now - round_trip, now)
         state.round_at = now + self._routine_interval()
         if is_learner:
             self._record_finding(state, Health(serving=True, learner=True), now)

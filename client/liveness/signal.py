@@ -1,8 +1,11 @@
 """How fast the cluster responds."""
 
 from math import inf
+from typing import Final
 
 from .limits import LATE_SECONDS, LATENCY_MULTIPLE, PATIENCE_SECONDS, PROMPT_SECONDS, TRIAL_SECONDS
+
+CONVINCING_RESPONSES: Final = 20
 
 
 class Peak:
@@ -34,6 +37,7 @@ class Signal(Peak):
         "_burst_at",
         "_overtaken_before",
         "_prompt_from",
+        "_prompt_in_a_row",
         "_slow_at",
         "_slow_until",
         "is_slow",
@@ -48,6 +52,7 @@ class Signal(Peak):
         self.is_slow = False
         """Whether the cluster may be overloaded, so that extra work would do harm."""
         self._slow_at = self._slow_until = -inf
+        self._prompt_in_a_row = 0
         self._burst_at = self._overtaken_before = -inf
         """When the latest burst of responses began, and ``_prompt_from`` before it."""
 
@@ -59,14 +64,22 @@ class Signal(Peak):
             self._burst_at, self._overtaken_before = now, self._prompt_from
         if sent_at >= self._overtaken_before:
             self.add(now - sent_at, now)
-            if now - sent_at > PROMPT_SECONDS:
-                # One stall is soon forgotten. A starved cluster is also prompt now and then.
-                is_repeated = self._slow_at < sent_at < self._slow_at + TRIAL_SECONDS
-                seconds = TRIAL_SECONDS if is_repeated else PATIENCE_SECONDS
-                self._slow_at, self._slow_until = now, max(self._slow_until, now + seconds)
-            self.is_slow = now <= self._slow_until
+            if self.is_slow or now - sent_at > PROMPT_SECONDS:
+                self._judge(sent_at, now)
         if sent_at > self._prompt_from and now - sent_at <= PROMPT_SECONDS:
             self._prompt_from = sent_at
+
+    def _judge(self, sent_at: float, now: float) -> None:
+        """Forget one stall soon. A starved cluster is prompt now and then, but not for long."""
+        self._prompt_in_a_row += 1
+        if now - sent_at > PROMPT_SECONDS:
+            is_repeated = self._slow_at < sent_at < self._slow_at + TRIAL_SECONDS
+            seconds = TRIAL_SECONDS if is_repeated else PATIENCE_SECONDS
+            self._slow_at, self._slow_until = now, max(self._slow_until, now + seconds)
+            self._prompt_in_a_row = 0
+        elif self._prompt_in_a_row >= CONVINCING_RESPONSES:
+            self._slow_until = self._slow_at + PATIENCE_SECONDS
+        self.is_slow = now <= self._slow_until
 
     def limit(self, min_seconds: float) -> float:
         """Return a time limit for a response, which grows while the cluster is slow."""

@@ -31,8 +31,7 @@ REMOVED_OPTIONS = (
 )
 """``HealthAwareOptions`` ignores these with a warning, and its signature omits them."""
 REMOVED_EVENTS = (
-    "CallOverdue CallWaiting CandidateConnected HandshakeCompleted ProposalDropped QuorumChecked"
-    " StreamsChanged"
+    "CallOverdue CallWaiting CandidateConnected ProposalDropped QuorumChecked StreamsChanged"
 )
 REMOVED_ACTIONS = "CheckQuorum CheckStreams CloseCandidates OpenCandidate WakeCalls"
 """Only ``health_aware`` used these events and actions, for the failover that the channel does."""

@@ -93,7 +93,7 @@ def test_a_large_read_is_no_measurement():
     assert client.pick(RANGE, [A, C]) == B
     client.run(3)
     client.balancer.done_for(B, DoneInfo(RANGE, None, 3.0), client.now)
-    assert share(client.load(READ), B) > 0.95
+    assert share(client.load(READ), B) > 0.9  # the others get a trial each
 
 
 def test_all_members_share_the_requests_if_even_the_fastest_is_slow():
