@@ -1,4 +1,4 @@
-"""What happens to a cell's cluster.
+"""The faults of the scoreboard's cells.
 
 A script is a coroutine function that takes a :class:`Scene`. A fault's script runs until it ends or
 is canceled, and then repairs what it can. The other arguments are bound with :func:`script`, so
@@ -225,7 +225,7 @@ async def round_trip(scene: Scene, seconds: float, target: str = ALL) -> None:
 
 
 async def jitter(scene: Scene, shortest: float, longest: float, *, peers: bool = False) -> None:
-    """Change each member's round-trip time to the clients, or to its peers, five times a second."""
+    """Change each member's round-trip time to the clients, or to its peers, every 0.2 s."""
     cluster, random = scene.cluster, Random(scene.cluster.seed)
     while True:
         for member in cluster:

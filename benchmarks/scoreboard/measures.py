@@ -1,4 +1,4 @@
-"""What is counted while a cell runs, and the measures that are derived from it."""
+"""The counts of a cell's run, and the measures that are derived from them."""
 
 from collections import Counter
 from collections.abc import Sequence

@@ -13,7 +13,9 @@ Each piece of state has one owner, which tests/unit/client/channel/test_structur
     ClusterGuard    the vote on the cluster ID
     History         the cluster ID in use, the highest revision, the epoch and the subscribers
     Session         the token, the login in flight and its backoff (in the auth package)
-    the balancer    which endpoints to connect to, pick, avoid and check, and which writes to hold
+    Monitor         which connections to avoid, check and eject, and which writes to hold (liveness)
+    Spare           the one extra connection
+    the balancer    which endpoints to connect to and pick
 
 Decisions are made under the dispatcher's lock. I/O and callbacks run after it is released.
 """

@@ -159,27 +159,33 @@ class Spare:
         since = self._monitor.searching_since
         if not since <= self._dialed_at <= now:
             self._dialed_at, self._dials, self._is_busy = since, 0, self._budget.is_busy
-        seconds = TRIAL_SECONDS / 3 if self._is_busy else TRIAL_SECONDS
-        silent_since = max(self._dialed_at, self._signal.responded_at)
-        if may_reach_more:
-            # A load balancer may choose differently once a member fails, and a proxy may hang too
-            is_unlikely = self._misses == PROXY_TRIES or _is_proxied(open_ones[0])
-            seconds = self._signal.limit(PATIENCE_SECONDS if is_unlikely else STALL_SECONDS)
-            if not self._signal.is_slow:  # a member without a quorum still serves some requests
-                silent_since = self._dialed_at
-        due_at = silent_since + self._delay(seconds)
-        # A lease cannot wait that long. The standby gets its turn first, since a dial closes it.
-        round_trip = min(each.liveness.latency.last for each in open_ones)
-        margin = min(OVERDUE_SECONDS + RENEWAL_ROUND_TRIPS * round_trip, PATIENCE_SECONDS)
-        earliest_at = since + (PATIENCE_SECONDS if self._signal.is_slow else STALL_SECONDS)
-        last_chance_at = max(self._monitor.lease_deadline - margin, earliest_at)
-        may_help = may_reach_more or self._signal.responded_at < since
-        if may_help and self._dialed_at < last_chance_at:
-            due_at = min(due_at, last_chance_at)
+        due_at = self._trial_at(open_ones[0], may_reach_more=may_reach_more)
+        if may_reach_more or self._signal.responded_at < since:
+            due_at = min(due_at, self._last_chance_at(open_ones))
         if now < due_at:
             return due_at
         self._dial(open_ones[self._dials % len(open_ones)], now)
         return now + STALL_SECONDS
+
+    def _trial_at(self, current: Subchannel, *, may_reach_more: bool) -> float:
+        """Return when the next trial is due."""
+        silent_since = max(self._dialed_at, self._signal.responded_at)
+        if not may_reach_more:
+            return silent_since + self._delay(TRIAL_SECONDS / 3 if self._is_busy else TRIAL_SECONDS)
+        # A load balancer may choose differently once a member fails, and a proxy may hang too
+        is_unlikely = self._misses == PROXY_TRIES or _is_proxied(current)
+        seconds = self._signal.limit(PATIENCE_SECONDS if is_unlikely else STALL_SECONDS)
+        # A member without a quorum still serves some requests, so only slow responses count
+        return (silent_since if self._signal.is_slow else self._dialed_at) + self._delay(seconds)
+
+    def _last_chance_at(self, connections: list[Subchannel]) -> float:
+        """Return the latest time for a trial that can save a lease, unless that trial is past."""
+        round_trip = min(each.liveness.latency.last for each in connections)
+        margin = min(OVERDUE_SECONDS + RENEWAL_ROUND_TRIPS * round_trip, PATIENCE_SECONDS)
+        # The standby gets its turn first, because a dial closes it
+        turn = PATIENCE_SECONDS if self._signal.is_slow else STALL_SECONDS
+        at = max(self._monitor.lease_deadline - margin, self._monitor.searching_since + turn)
+        return at if self._dialed_at < at else inf
 
     def _delay(self, first_seconds: float) -> float:
         return min(first_seconds * 2.0 ** min(self._dials, 7), MAX_DIAL_SECONDS) * self._jitter

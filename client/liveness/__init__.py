@@ -1,4 +1,4 @@
-"""Whether members respond, and the extra work that a client may do to find out. No I/O.
+"""Failure detection, and the limits on the extra work that it causes. No I/O.
 
 - monitor.py is the owner. It decides which connections to avoid, check and eject, and when to hold
   writes. connection.py has the state that it keeps for each connection.

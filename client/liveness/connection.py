@@ -1,4 +1,4 @@
-"""What the monitor knows about one connection. Unset timestamps are infinite.
+"""The monitor's state of one connection. Unset timestamps are infinite.
 
             late, failed           another connection responds,
              or doubted             and this one does not
@@ -16,7 +16,7 @@ from .signal import Peak
 
 
 class Liveness:
-    """The state of one connection. Only monitor.py changes it."""
+    """The state of one connection. Only monitor.py changes its verdicts."""
 
     def __init__(self) -> None:
         self.requests = 0

@@ -1,4 +1,4 @@
-"""When to hedge a small read."""
+"""The delay and the price of a hedged read."""
 
 from math import inf
 from typing import Final

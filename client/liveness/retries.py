@@ -1,4 +1,4 @@
-"""When an attempt is overdue, so that a retry may race it.
+"""The time after which an attempt is overdue, so that a retry may race it.
 
 An overdue attempt keeps running, so a wrong guess costs an extra request but never the call.
 """

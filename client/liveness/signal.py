@@ -1,4 +1,4 @@
-"""How fast the cluster responds."""
+"""The cluster's latency, and the verdict that it is slow."""
 
 from math import inf
 from typing import Final

@@ -1,4 +1,4 @@
-"""What the process does to a client: forks, signals and finalizers, and the threads they affect.
+"""The process around a client: forks, signals and finalizers, and the threads they affect.
 
 - Forks: ``forks`` detects a forked child and resets inherited state.
 - Signals: ``interrupts`` keeps the blocking client consistent when a signal handler raises, using

@@ -258,7 +258,7 @@ def grpc_proxy_with_authentication(endpoint: str) -> None:
 
 
 def connection_replaced(endpoint: str, member_id: int) -> None:
-    """Log that a candidate connection has replaced one that did not reach a quorum."""
+    """Log that the spare connection has replaced one that did not reach a quorum."""
     key = (endpoint, "replaced")
     _emit("info", "connection_replaced", key, endpoint=endpoint, member_id=f"{member_id:x}")
 

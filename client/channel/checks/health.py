@@ -1,4 +1,4 @@
-"""The checks that a balancer asks for: probes, quorum checks and leader lookups."""
+"""The checks that a balancer or the monitor asks for: probes, quorum checks and leader lookups."""
 
 import re
 from dataclasses import replace
