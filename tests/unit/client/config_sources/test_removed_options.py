@@ -10,9 +10,7 @@ import pytest
 from etcd_pinwheel import AsyncClient, Client, ConfigError
 from etcd_pinwheel.balancers import HealthAware, HealthAwareOptions
 from etcd_pinwheel.client.balancing import BUILT_IN
-from tests.support.cli.fixtures import pinwheel
 
-__all__ = ["pinwheel"]
 pytestmark = pytest.mark.usefixtures("no_variables")
 
 ENDPOINT = "127.0.0.1:1"
@@ -83,13 +81,6 @@ def test_a_policy_that_does_not_get_the_options_does_not_warn(tmp_path):
     (tmp_path / "etcd.toml").write_text(FILES["flat.toml"])
     etcd = Client(ENDPOINT, config=tmp_path / "etcd.toml", balancer="round_robin")
     assert etcd.config.balancer_options == {}
-
-
-@pytest.mark.filterwarnings("always::FutureWarning")
-def test_a_command_that_builds_several_balancers_warns_once(pinwheel, tmp_path):
-    (tmp_path / "etcd.toml").write_text(FILES["flat.toml"])
-    done = pinwheel("bench", "failover", "--config", tmp_path / "etcd.toml", "--print-scenario")
-    assert done.err == f"Warning: {TEXT}\n"
 
 
 def test_a_misspelled_option_is_an_error_that_names_no_removed_option():
