@@ -26,8 +26,8 @@ from .selection import SLOW_SECONDS
 
 POSTPONE_SECONDS: Final = (5.0, 15.0)
 """The range of that delay."""
-HANDSHAKE_SECONDS: Final = 1.5
-"""The time without any handshake after which the first endpoints may all be unreachable."""
+HANDSHAKE_SECONDS: Final = 1.0
+"""The time without any handshake after which the client tries one more endpoint."""
 
 
 class Startup:
@@ -53,6 +53,8 @@ class Startup:
                 if is_first and self._postponed and not is_due:
                     delay = self._random.uniform(*POSTPONE_SECONDS)
                     actions = [SetBalancerTimer(now + delay), *actions]
+            case TimerFired() if not self._has_connected and len(self._postponed) > 1:
+                return [SetBalancerTimer(now + HANDSHAKE_SECONDS), self._postponed.pop(0), *actions]
             case Disconnected(endpoint):
                 is_due = endpoint in self._endpoints
             case _:

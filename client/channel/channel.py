@@ -18,6 +18,7 @@ from ..errors import ClientClosed, ClientForked, ConfigError
 from ..liveness.budget import Budget
 from ..liveness.hedges import Hedges
 from ..liveness.limits import TRIAL_SECONDS
+from ..liveness.monitor import Monitor
 from ..liveness.signal import Signal
 from ..process import forks
 from ..process.clock import monotonic
@@ -32,12 +33,11 @@ from .pool import Pool
 from .reconnect_backoff import ReconnectBackoff
 from .state_changes import StateChanges, cause_of, describe_outcome
 from .subchannel import Runtime, State, Subchannel, streams_on
+from .supervisor import Supervisor
 lazy from ..auth import login
 lazy from ..auth.login import Login
 lazy from ..auth.sources import Source
-lazy from ..liveness.monitor import Monitor
 lazy from .certificate_user import CertificateUserCheck
-lazy from .supervisor import Supervisor
 
 _WRITE: Final = RequestKind.WRITE
 _LOCAL: Final = RequestKind.SERIALIZABLE_READ

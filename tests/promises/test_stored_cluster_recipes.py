@@ -159,6 +159,7 @@ def test_a_canary_continues_and_can_be_promoted_and_rolled_back(
     assert (rolled_back.number, rolled_back.values["db"]["pool_size"]) == (5, 10)
 
 
+@pytest.mark.filterwarnings("ignore:health_aware ignores removed options:FutureWarning")
 def test_a_client_runs_with_the_toml_configuration(data: Path, endpoint: str) -> None:
     with Client.from_toml(data / "files" / "client.toml", endpoints=[endpoint]) as clerk:
         clerk.put("shop/toml", "works")

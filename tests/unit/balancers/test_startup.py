@@ -67,7 +67,7 @@ def test_a_slow_handshake_postpones_the_other_endpoints():
 
 
 def test_the_other_endpoints_follow_if_no_handshake_completes():
-    assert Start().wait_for_the_rest() == 1.5
+    assert Start().wait_for_the_rest() == 2
 
 
 def test_the_other_endpoints_follow_a_failure():
