@@ -48,6 +48,8 @@ class Liveness:
         """Whether only a response that proves a quorum clears it."""
         self.reason = "no response"
         self.eject_at = inf
+        self.is_reprieved = False
+        """Whether its ejection has been put off, which happens at most once."""
         self.ejected_at = inf
 
     @property

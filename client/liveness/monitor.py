@@ -85,12 +85,10 @@ class Monitor[C: Connection]:
         self._passed_at = self._reached_at = -inf
         """When the latest request was sent that reached a quorum, and that got any response."""
         self._lost_at = -inf
-        """When a connection was last lost, whose member may have been the leader."""
+        """When a connection last failed or was lost, whose member may have been the leader."""
         self.searching_since = self._search_at = inf
         self._has_waited = False
         """Whether a check took so long to fail that its successor needs no budget."""
-        self._suspects_leader = False
-        """Whether the search has a reason other than silence on a cluster that was slow anyway."""
         self.lease_deadline = inf
         """When a lease that waits for the search will be lost."""
         self.review_at = -inf
@@ -163,7 +161,7 @@ class Monitor[C: Connection]:
         """Record that a connection could not serve a call or a stream."""
         self.suspect(state, now, now, f"a request failed: {failure.name.lower()}")
         self.search(now)
-        self._suspects_leader = True
+        self._lost_at = now
 
     def suspect(self, state: Liveness, since: float, now: float, reason: str = "") -> None:
         """Suspect a connection until it reaches a quorum. Requests after ``since`` overtake it."""
@@ -175,7 +173,6 @@ class Monitor[C: Connection]:
         """Look for a connection that reaches a quorum, because something waits for one."""
         if self.searching_since == inf:
             self.searching_since = self._search_at = now
-            self._suspects_leader = not self._signal.is_slow
         self.lease_deadline = min(self.lease_deadline, lease_deadline)
 
     def end_search(self) -> None:
@@ -274,11 +271,10 @@ class Monitor[C: Connection]:
 
     def holds_writes(self, now: float) -> bool:
         """Apply rule 4 to a write while the leader is in doubt."""
-        if not self._settings.holds_writes:
+        has_reason = self._lost_at > self._passed_at or not self._signal.is_slow
+        if not (self._settings.holds_writes and has_reason):
             return False
         self.search(now)
-        if not self._suspects_leader and self._lost_at <= self._passed_at:
-            return False
         self._advance_search(now)
         states = [each.liveness for each in self._driver.watched()]
         # A suspect with a pending ejection is about to be replaced by the spare connection
@@ -316,6 +312,9 @@ class Monitor[C: Connection]:
             if state.is_checking:  # a routine check has found it
                 self.search(now)
             return inf
+        if now > state.eject_at + PROMPT_SECONDS and not state.is_reprieved:
+            # The client itself was not running, and has yet to read what arrived meanwhile
+            state.eject_at, state.is_reprieved = now + LATE_SECONDS, True
         if now >= state.eject_at and not state.is_ejected:
             state.ejected_at = now
             self._driver.eject(connection)

@@ -125,6 +125,12 @@ class Monitored:
         self.monitor.search(self.now, self.now + seconds_left)
         self.poll()
 
+    def pause(self, seconds):
+        """Let the monitor's timer fire this late, as in a process that was not running."""
+        self._timer.cancel()
+        self.run(seconds)
+        self.poll()
+
     # Decisions
 
     @property

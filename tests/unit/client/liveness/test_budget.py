@@ -91,6 +91,12 @@ def test_a_slow_cluster_gets_only_rare_trials(client):
     assert set(client.trial_intervals(60)) == {TRIAL_SECONDS}
 
 
+def test_a_slow_cluster_that_keeps_responding_gets_no_trial(client):
+    for _ in range(30):
+        client.respond(latency=1, every=2)
+        assert not client.budget.allows(client.now)
+
+
 @pytest.mark.parametrize(("latency", "starts_over"), [(0.001, True), (1, False)])
 def test_trials_start_over_once_the_cluster_is_prompt(client, latency, starts_over):
     first = client.trial_intervals(30)

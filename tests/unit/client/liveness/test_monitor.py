@@ -147,6 +147,24 @@ def test_a_member_that_responds_just_after_another_stays():
     assert (client.ejections, client.avoided) == ([], ())
 
 
+@pytest.mark.parametrize(("has_responded", "ejected"), [(True, []), (False, [A])])
+def test_a_paused_client_reads_its_responses_before_it_ejects(has_responded, ejected):
+    client = hang(busy(), A)
+    client.load(B, seconds=0.05)
+    client.pause(1)
+    client.set(A, is_hung=not has_responded)
+    client.run(0.1)
+    assert [url for _, url in client.ejections] == ejected
+
+
+def test_a_client_that_is_always_late_still_ejects():
+    client = hang(busy(), A)
+    client.load(B, seconds=0.05)
+    client.pause(1)
+    client.pause(1)
+    assert client.ejected == [A]
+
+
 @pytest.mark.parametrize("seconds", [0.5, 2, 4])
 def test_an_election_ejects_no_member(seconds):
     client = busy()
@@ -265,6 +283,15 @@ def test_a_write_is_not_held_if_the_budget_allows_no_check():
     while client.budget.allows(client.now):
         pass
     assert not client.holds_write()
+
+
+@pytest.mark.parametrize("is_killed", [True, False], ids=["killed", "hung"])
+def test_only_a_lost_connection_holds_writes_on_a_slow_cluster(is_killed):
+    client = busy()
+    client.set(seconds=0.5)
+    client.load()
+    lose_leader(client, is_killed=is_killed).run(3)
+    assert client.holds_write() is is_killed
 
 
 def test_holding_can_be_turned_off():
