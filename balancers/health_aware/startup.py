@@ -1,8 +1,8 @@
 """The order of a new client's connections, which keeps a fleet's start from causing an overload.
 
 The client first connects to a majority of the endpoints, which is enough for the cluster ID check
-and for failover. The others follow at once if a connection is quick or fails. Otherwise the cluster
-is probably busy accepting other clients, so they follow several seconds later.
+and for failover. Each quick handshake adds another endpoint, and a failure adds all. Otherwise the
+cluster is probably busy accepting other clients, so they follow several seconds later.
 """
 
 from collections.abc import Sequence
@@ -48,11 +48,7 @@ class Startup:
             case EndpointsChanged():
                 self._postponed, is_due = [], False  # its actions connect to all endpoints
             case HandshakeCompleted() | Connected():
-                is_first, self._has_connected = not self._has_connected, True
-                is_due = now - self._started_at <= SLOW_SECONDS
-                if is_first and self._postponed and not is_due:
-                    delay = self._random.uniform(*POSTPONE_SECONDS)
-                    actions = [SetBalancerTimer(now + delay), *actions]
+                return [*self._responded(now), *actions]
             case TimerFired() if not self._has_connected and len(self._postponed) > 1:
                 return [SetBalancerTimer(now + HANDSHAKE_SECONDS), self._postponed.pop(0), *actions]
             case Disconnected(endpoint):
@@ -61,6 +57,15 @@ class Startup:
                 is_due = isinstance(event, FailedOver | TimerFired)
         due, self._postponed = (self._postponed, []) if is_due else ([], self._postponed)
         return [*due, *actions]
+
+    def _responded(self, now: float) -> list[Action]:
+        due: list[Action] = []
+        if self._postponed and now - self._started_at <= SLOW_SECONDS:
+            due.append(self._postponed.pop(0))
+        if self._postponed and not self._has_connected:
+            due.append(SetBalancerTimer(now + self._random.uniform(*POSTPONE_SECONDS)))
+        self._has_connected = True
+        return due
 
     def _postpone(
         self, event: EndpointsChanged, actions: Sequence[Action], now: float

@@ -46,11 +46,19 @@ class Start:
 
 
 @pytest.mark.parametrize(("endpoints", "first"), [(1, 1), (2, 2), (3, 2), (5, 3)])
-def test_a_quick_handshake_adds_the_other_endpoints_to_the_majority(endpoints, first):
+def test_each_quick_handshake_adds_an_endpoint_to_the_majority(endpoints, first):
     start = Start(FIVE[:endpoints])
     assert len(start.dialed) == first
-    start.report(HandshakeCompleted(start.dialed[0]), 0.01)
+    for done in range(first):
+        start.report(HandshakeCompleted(start.dialed[done]), 0.01)
+        assert len(start.dialed) == min(first + done + 1, endpoints)
     assert sorted(start.dialed) == list(FIVE[:endpoints])
+
+
+def test_one_quick_handshake_leaves_the_last_endpoint_for_later():
+    start = Start()
+    start.report(HandshakeCompleted(start.dialed[0]), 0.01)
+    assert 5 <= start.wait_for_the_rest() <= 15.5
 
 
 def test_clients_start_with_different_members_but_always_with_their_zone():
