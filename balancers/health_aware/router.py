@@ -7,6 +7,7 @@ fleet's writes would keep a starved leader from recovering.
 
 from collections.abc import Sequence
 from random import Random
+from typing import Final
 
 from ..api import (
     DoneInfo,
@@ -22,6 +23,9 @@ from ..api import (
 from .leader import LeaderTracker
 from .options import HealthAwareOptions
 from .selection import SLOW_SECONDS, Member, Selector, in_zone
+
+RELIEF_SECONDS: Final = 10.0
+"""For how long a slow leader is not preferred. That must span several writes of a quiet client."""
 
 
 class Router:
@@ -156,4 +160,6 @@ class Router:
 
 def _takes_writes(leader: Member, now: float) -> bool:
     """Return False while writes are slow there. Followers commit without waiting for its disk."""
-    return leader.latencies[RequestKind.WRITE].current(now) <= SLOW_SECONDS
+    latency = leader.latencies[RequestKind.WRITE]
+    is_over = now >= max(latency.expires_at, latency.sample_at + RELIEF_SECONDS)
+    return latency.seconds <= SLOW_SECONDS or is_over

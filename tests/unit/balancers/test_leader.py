@@ -114,6 +114,16 @@ def test_one_slow_write_does_not_divert_writes_from_the_leader(zone):
     assert writers(client) == {A}
 
 
+@pytest.mark.parametrize(("idle_seconds", "expected"), [(5, {A, B, C}), (11, {A})])
+def test_quiet_clients_relieve_a_slow_leader_for_a_while(idle_seconds, expected):
+    client = warm()
+    client.run(3)
+    client.cluster.extra[A, WRITE.kind] = 0.6
+    client.start(WRITE)
+    client.run(idle_seconds)
+    assert {client.start(WRITE) for _ in range(30)} == expected
+
+
 def test_writes_do_not_concentrate_on_the_leader_of_a_slow_cluster():
     client = warm()
     client.report(LoadChanged(is_slow=True))
