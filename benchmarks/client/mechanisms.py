@@ -7,8 +7,8 @@ each other both look useless.
 The checks of claims, tokens and the cluster ID guard correctness, so they are not listed. Two rules
 for planned maintenance have results that no cell shows: how soon a stopping member exits, and the
 writes that etcd drops during a transfer. tests/simulated/client/channel/test_maintenance.py has
-their scenarios. The pacing of a new client's connections needs the 20,000 clients of
-tests/proofs/benchmarks/test_fleet_overload.py.
+their scenarios. The pacing of a new client's connections, and the time for which a slow leader is
+relieved, need the 20,000 clients of tests/proofs/benchmarks/test_fleet_overload.py.
 """
 
 import argparse
@@ -32,6 +32,7 @@ from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.interceptors.race import Race
 from etcd_pinwheel.client.lease.keep_alive import KeepAliveMachine
 from etcd_pinwheel.client.liveness.budget import Budget
+from etcd_pinwheel.client.liveness.connection import Liveness
 from etcd_pinwheel.client.liveness.hedges import Hedges
 from etcd_pinwheel.client.liveness.monitor import Monitor
 from etcd_pinwheel.client.liveness.signal import Signal
@@ -81,6 +82,9 @@ MECHANISMS: Final = {
         Monitor, "lost", _NOTHING, ["killed leader", "killed leader, quiet"]
     ),
     "routine checks": Mechanism(Monitor, "_advance_routine", _NEVER, ["idle watch, lagging"]),
+    "patience after a pause of the client": Mechanism(
+        Liveness, "is_reprieved", property(_YES, _NOTHING), ["client runs 100/1000ms rtt120"]
+    ),
     "budget": Mechanism(Budget, "allows", _YES, ["fleet, saturated"]),
     "limits that follow the latency": Mechanism(
         Signal, "limit", lambda _, least: least, ["fleet, saturated"]

@@ -18,6 +18,9 @@ from .signal import Peak
 class Liveness:
     """The state of one connection. Only monitor.py changes its verdicts."""
 
+    is_reprieved = False
+    """Whether its pending ejection has been put off, which happens at most once."""
+
     def __init__(self) -> None:
         self.requests = 0
         """The number of small requests in flight."""
@@ -49,7 +52,6 @@ class Liveness:
         self.reason = "no response"
         self.eject_at = inf
         self.is_reprieved = False
-        """Whether its ejection has been put off, which happens at most once."""
         self.ejected_at = inf
 
     @property

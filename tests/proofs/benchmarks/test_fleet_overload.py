@@ -43,7 +43,9 @@ def test_each_client_learns_of_a_fault_from_one_or_two_requests(fault):
     found = run(fault, Fleet(clients=300, slowness=1, seed=7, seconds_after=5))
     lost = found.picks[0][int(found.injected_at) + 1 : int(found.repaired_at)]
     assert sum(lost) < 1.5 * found.fleet.clients
-    assert lost[-1] < 0.25 * found.fleet.even_picks
+    # Half of these quiet clients have yet to try that member. Those that do must not fail.
+    assert lost[-1] < 0.5 * found.fleet.even_picks
+    assert found.failed < 0.001 * found.calls
 
 
 def test_a_simultaneous_start_and_a_restart_cause_no_lasting_overload():
