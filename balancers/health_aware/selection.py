@@ -76,10 +76,11 @@ class Selector:
     def fastest(self, candidates: Sequence[Member], now: float) -> Sequence[Member]:
         """Apply rules 1 to 3."""
         members = in_zone(candidates)
-        latencies = {each: each.latencies[self._kind].current(now) for each in members}
-        best = min(seconds or inf for seconds in latencies.values())
+        latencies = {each: each.latencies[self._kind] for each in members}
+        # Expired ones count here. A quiet client's measurement of its nearest member expires too.
+        best = min(latency.seconds or inf for latency in latencies.values())
         limit = min(best * WINDOW_RATIO + self._window_seconds, SLOW_SECONDS)
-        return [each for each in members if latencies[each] <= limit] or members
+        return [each for each in members if latencies[each].current(now) <= limit] or members
 
 
 def in_zone(members: Sequence[Member]) -> Sequence[Member]:

@@ -132,6 +132,14 @@ def test_trials_are_rare(every, max_share):
     assert 0 < share(far_apart().load(READ, 1000 * every, every=every), A, C) <= max_share
 
 
+def test_a_quiet_client_stays_with_a_near_member_whose_latency_varies():
+    client, counts = Routing(round_trips={A: 0.06, C: 0.06}), Counter()
+    for number in range(600):
+        client.cluster.round_trips[B] = (0.001, 0.003)[number % 2]
+        counts += client.load(READ, 5, every=5)
+    assert share(counts, A, C) < 0.05
+
+
 # Load
 
 
