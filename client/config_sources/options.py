@@ -59,9 +59,7 @@ def _is_for_another_policy(
 
 
 def _accepts(policy: str | BalancingPolicy, options: Mapping[str, Any]) -> bool:
-    if (
-        policy == "health_aware" or str(policy) not in BUILT_IN
-    ):  # the client's own balancer will warn
+    if policy == "health_aware":  # the client's own balancer will warn
         options = {name: value for name, value in options.items() if name not in REMOVED}
     try:
         # Balancers do no I/O, so building one only validates its options

@@ -3,6 +3,7 @@
 import copy
 import json
 import pickle
+import warnings
 from dataclasses import replace
 
 import pytest
@@ -72,14 +73,16 @@ def test_a_client_warns_once(api, settings):
 
 def test_a_custom_policy_warns_once_about_a_file_for_the_default_policy(tmp_path):
     (tmp_path / "etcd.toml").write_text(FILES["flat.toml"])
-    with pytest.warns(FutureWarning) as caught:
+    # Its options are also tried beforehand, and Python shows a repeated warning once
+    with warnings.catch_warnings(record=True, action="default") as caught:
         Client(ENDPOINT, config=tmp_path / "etcd.toml", balancer=CUSTOM)
     assert reported(caught) == [(FutureWarning, TEXT, __file__)]
 
 
-def test_a_policy_that_does_not_get_the_options_does_not_warn(tmp_path):
-    (tmp_path / "etcd.toml").write_text(FILES["flat.toml"])
-    etcd = Client(ENDPOINT, config=tmp_path / "etcd.toml", balancer="round_robin")
+@pytest.mark.parametrize("policy", ["round_robin", replace(BUILT_IN["round_robin"], name="custom")])
+def test_a_policy_that_does_not_get_the_options_does_not_warn(tmp_path, policy):
+    (tmp_path / "etcd.toml").write_text("[balancer_options]\nslow_start = 5")
+    etcd = Client(ENDPOINT, config=tmp_path / "etcd.toml", balancer=policy)
     assert etcd.config.balancer_options == {}
 
 
