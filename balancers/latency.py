@@ -14,8 +14,8 @@ MAX_MEMORY_SECONDS: Final = 600.0
 class Latency:
     """An average in which one outlier counts as at most twice the usual value.
 
-    It expires, so that a member that was slow is tried again. Each time that such a trial confirms
-    it, it lasts twice as long, because that member is probably far away.
+    It expires, so that a member that was slow is tried again. If such a trial confirms it, it lasts
+    for twice its age, because that member is probably far away.
     """
 
     __slots__ = ("_memory", "expires_at", "sample_at", "seconds")
@@ -43,6 +43,6 @@ class Latency:
         if not self.seconds / 2 < seconds < self.seconds * 2:
             self._memory = MEMORY_SECONDS
         elif now >= self.expires_at:
-            self._memory = min(2 * self._memory, MAX_MEMORY_SECONDS)
+            self._memory = min(2 * (now - self.sample_at), MAX_MEMORY_SECONDS)
         self.seconds, self.sample_at = seconds, now + SAMPLE_SECONDS
         self.expires_at = now + self._memory

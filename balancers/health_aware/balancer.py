@@ -83,7 +83,7 @@ class HealthAware:
             case GoingAway(endpoint):
                 return [Drain(endpoint)]  # a member waits for its streams before it stops
             case LoadChanged(is_slow):
-                self.__router.is_slow = is_slow
+                self.__router.load_changed(is_slow, now)
             case LeaderFound():
                 self.__router.leader_found(event)
         actions = self.update(event, now) if isinstance(event, Event) else ()

@@ -6,6 +6,7 @@ fleet's writes would keep a starved leader from recovering.
 """
 
 from collections.abc import Sequence
+from math import inf
 from random import Random
 from typing import Final
 
@@ -25,14 +26,11 @@ from .options import HealthAwareOptions
 from .selection import SLOW_SECONDS, Member, Selector, in_zone
 
 RELIEF_SECONDS: Final = 10.0
-"""For how long a slow leader is not preferred. That must span several writes of a quiet client."""
+"""For how long a slow response keeps writes off the leader. It spans a quiet client's next ones."""
 
 
 class Router:
     """The implementation of :class:`.HealthAware`."""
-
-    is_slow = False
-    """Whether the whole cluster is slow."""
 
     def __init__(self, random: Random, options: HealthAwareOptions) -> None:
         self._random = random
@@ -43,6 +41,9 @@ class Router:
         self._connected: list[Member] = []
         self._leader: Member | None = None
         self._stream_host: Member | None = None
+        self._is_slow = False
+        """Whether the whole cluster was slow at its last response."""
+        self._slow_at = -inf
 
     # Events
 
@@ -74,6 +75,9 @@ class Router:
                 self._tracker.forget()
             self._refresh()
 
+    def load_changed(self, is_slow: bool, now: float) -> None:
+        self._is_slow, self._slow_at = is_slow, now
+
     def leader_found(self, event: LeaderFound) -> None:
         self._tracker.found(event)
         self._refresh()
@@ -98,7 +102,7 @@ class Router:
         kind, leader = request.kind, self._leader
         if kind is RequestKind.STREAM:
             member = self._host_among(candidates, now)
-        elif self.is_slow:
+        elif self._is_slow and now < self._slow_at + RELIEF_SECONDS:
             member = self._selectors[kind].less_loaded(in_zone(candidates))
         elif (
             kind is RequestKind.WRITE
@@ -135,6 +139,8 @@ class Router:
         member, kind = self._members.get(endpoint), request.kind
         if member is None or not request.is_small:
             return ()
+        if seconds > SLOW_SECONDS:
+            self._slow_at = now
         is_sample = failure is None and now - seconds >= member.latencies[kind].sample_at
         if is_sample or lost_to_hedge:
             self._selectors[kind].measure(member, seconds, now, has_lost=lost_to_hedge)
@@ -161,5 +167,4 @@ class Router:
 def _takes_writes(leader: Member, now: float) -> bool:
     """Return False while writes are slow there. Followers commit without waiting for its disk."""
     latency = leader.latencies[RequestKind.WRITE]
-    is_over = now >= max(latency.expires_at, latency.sample_at + RELIEF_SECONDS)
-    return latency.seconds <= SLOW_SECONDS or is_over
+    return latency.seconds <= SLOW_SECONDS or now >= latency.sample_at + RELIEF_SECONDS

@@ -1,8 +1,8 @@
 """The order of a new client's connections, which keeps a fleet's start from causing an overload.
 
 The client first connects to a majority of the endpoints, which is enough for the cluster ID check
-and for failover. Each quick handshake adds another endpoint, and a failure adds all. Otherwise the
-cluster is probably busy accepting other clients, so they follow several seconds later.
+and for failover. Each quick handshake or cluster ID check adds another endpoint, and a failure adds
+all. Otherwise the cluster is probably busy accepting other clients, so they follow seconds later.
 """
 
 from collections.abc import Sequence

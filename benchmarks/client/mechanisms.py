@@ -64,10 +64,7 @@ MECHANISMS: Final = {
     ),
     "avoiding a slow leader": Mechanism(router, "_takes_writes", _YES, ["fsync 400ms, leader"]),
     "even load while slow": Mechanism(
-        router.Router,
-        "is_slow",
-        property(_NO, _NOTHING),
-        ["fleet, saturated", "fleet, quota 100/1000ms"],
+        router.Router, "load_changed", _NOTHING, ["fleet, saturated", "fleet, quota 100/1000ms"]
     ),
     "latency window": Mechanism(selection, "WINDOW_RATIO", inf, ["far leader"]),
     "latency trials": Mechanism(

@@ -124,6 +124,15 @@ def test_quiet_clients_relieve_a_slow_leader_for_a_while(idle_seconds, expected)
     assert {client.start(WRITE) for _ in range(30)} == expected
 
 
+@pytest.mark.parametrize(("seconds", "expected"), [(0.001, {A}), (0.5, {A, B, C})])
+def test_the_cluster_counts_as_slow_only_while_responses_show_it(seconds, expected):
+    client = warm()
+    client.report(LoadChanged(is_slow=True))
+    client.cluster.round_trips.update(dict.fromkeys((A, B, C), seconds))
+    client.load(READ, 15, every=5)
+    assert {client.start(WRITE) for _ in range(30)} == expected
+
+
 def test_writes_do_not_concentrate_on_the_leader_of_a_slow_cluster():
     client = warm()
     client.report(LoadChanged(is_slow=True))
