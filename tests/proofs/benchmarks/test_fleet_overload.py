@@ -102,6 +102,7 @@ def test_stream_checks_stay_within_their_rate_and_back_off_under_overload():
     idle, _, slow = watchers.watching_fleets(busy_fleet(clients=200, slowness=50, seed=7))
     found = [simulate("health_aware", "", watchers.FAULT, each) for each in (idle, slow)]
     usual, overloaded = (each.rate_before(each.checks) for each in found)
-    assert 0.5 * idle.clients < usual <= idle.clients
+    # The watch's member gets a check every interval, and the others every second one
+    assert 0.5 * idle.clients < usual <= idle.clients * (1 + (idle.members - 1) / 2)
     assert overloaded < slow.members * slow.max_picks
     assert [row[-1] != "never" for row in watchers.watchers_table(found).rows] == [True, True]
