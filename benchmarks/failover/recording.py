@@ -1,7 +1,6 @@
 """A worker's recording, in the form that it hands to its parent.
 
-Times are in seconds since the load began. Other clients' environments import this module, so it
-needs only the standard library.
+Times are in seconds since the load began.
 """
 
 import json

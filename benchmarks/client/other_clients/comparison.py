@@ -1,6 +1,5 @@
 """The plan that runs other projects' clients next to this one, under the same fault."""
 
-import os
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
@@ -8,7 +7,6 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.support import third_party_clients
-from benchmarks.support.report import ROOT
 from benchmarks.support.third_party_clients import CLIENTV3, Peer, PeerUnavailable
 from etcd_pinwheel import Config, ConfigError
 from etcd_pinwheel.benchmarks.failover import clients as presets
@@ -72,9 +70,8 @@ def _client(name: str, command: Callable[[], list[str]], **settings: float) -> C
 
 
 def _python_command(peer: Peer) -> list[str]:
-    path = os.pathsep.join(map(str, (ROOT, ROOT / "src")))
-    python = [str(third_party_clients.interpreter(peer)), "-P", "-m", f"{__package__}.worker"]
-    return ["env", f"PYTHONPATH={path}", *python, peer.distribution]
+    worker = Path(__file__).with_name("worker.py")
+    return [str(third_party_clients.interpreter(peer)), "-I", str(worker), peer.distribution]
 
 
 def _go_command() -> list[str]:

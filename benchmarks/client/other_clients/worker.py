@@ -2,23 +2,22 @@
 
 Usage, in that client's environment:
 
-    python -m benchmarks.client.other_clients.worker CLIENT JOB.json
+    python worker.py CLIENT JOB.json
+
+It speaks the protocol of failover/job.py, but imports nothing from this project, because a client
+may need an older Python.
 
 Each client is used as its documentation shows, with a timeout and, if it has one, its failover.
 """
 
 import asyncio
+import json
 import sys
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
-from functools import partial
 from pathlib import Path
 from typing import Any
-
-from etcd_pinwheel.benchmarks.failover.job import AUDIT, BEGIN, DONE, READY, Job
-from etcd_pinwheel.benchmarks.failover.recording import GET, PUT, Recording
-from etcd_pinwheel.benchmarks.loadgen.open_loop import OpenLoop
 
 MAX_CALL_SECONDS = 20.0
 """The limit for a client that does not enforce its own timeout."""
@@ -89,43 +88,45 @@ CLIENTS = {
 }
 
 
-async def main(client: str, job: Job) -> None:
+async def main(client: str, job: dict[str, Any]) -> None:
     loop = asyncio.get_running_loop()
 
     async def received() -> list[str]:
         return (await loop.run_in_executor(None, sys.stdin.readline)).split()
 
-    prefix, value = job.prefix.encode(), b"v" * job.value_size
-    async with CLIENTS[client](list(job.endpoints), value, job.settings["timeout"]) as (put, get):
+    prefix, value = job["prefix"].encode(), b"v" * job["value_size"]
+    async with CLIENTS[client](job["endpoints"], value, job["settings"]["timeout"]) as (put, get):
 
-        async def call(kind: str, number: int) -> str:
-            request = put(prefix + b"%08d" % number) if kind == PUT else get(prefix + b"warm")
-            await asyncio.wait_for(request, MAX_CALL_SECONDS)
-            return ""
+        async def call(kind: str, number: int, due: float) -> dict[str, Any]:
+            await asyncio.sleep(began + due - loop.time())
+            request = put(prefix + b"%08d" % number) if kind == "put" else get(prefix + b"warm")
+            error = ""
+            try:
+                await asyncio.wait_for(request, MAX_CALL_SECONDS)
+            except Exception as failure:
+                error = type(failure).__name__
+            ended = loop.time() - began
+            return {"kind": kind, "number": number, "due": due, "ended": ended, "error": error}
 
         await asyncio.wait_for(put(prefix + b"warm"), MAX_CALL_SECONDS)
-        print(READY, flush=True)
+        print("ready", flush=True)
         word, when = await received()
-        assert word == BEGIN
-        loops = [
-            OpenLoop(
-                partial(call, kind),
-                every_seconds=ms / 1000,
-                first_seconds=phase * ms / 1000,
-                kind=kind,
-            )
-            for kind, ms, phase in ((PUT, job.every_ms, 0.0), (GET, job.get_every_ms, 0.5))
-            if ms
-        ]
-        await asyncio.gather(
-            *(each.run(float(when), job.seconds, asyncio.Event()) for each in loops)
-        )
-        calls = [call for each in loops for call in each.calls]
-        Recording(calls=calls, began=float(when)).save(Path(job.recording))
-        print(DONE, flush=True)
-        while (await received())[:1] not in ([AUDIT], []):
+        assert word == "begin"
+        began = float(when)
+        calls = await asyncio.gather(*(call(*each) for each in schedule(job)))
+        recording = json.dumps({"calls": calls, "began": began})
+        await asyncio.to_thread(Path(job["recording"]).write_text, recording)
+        print("done", flush=True)
+        while (await received())[:1] not in (["audit"], []):
             pass
 
 
+def schedule(job: dict[str, Any]) -> Iterator[tuple[str, int, float]]:
+    """Yield the kind, number and start of each request. Gets fall between puts."""
+    for kind, ms, phase in (("put", job["every_ms"], 0.0), ("get", job["get_every_ms"], 0.5)):
+        for number in range(round(job["seconds"] * 1000 / ms) if ms else 0):
+            yield kind, number, (number + phase) * ms / 1000
+
+
 if __name__ == "__main__":
-    asyncio.run(main(sys.argv[1], Job.load(Path(sys.argv[2]))))
+    asyncio.run(main(sys.argv[1], json.loads(Path(sys.argv[2]).read_text())))

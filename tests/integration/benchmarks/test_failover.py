@@ -1,5 +1,6 @@
 """The failover benchmark's plan, report and progress, with made-up runs instead of clusters."""
 
+import ast
 import html
 import io
 import json
@@ -487,6 +488,12 @@ def test_the_module_fails_if_its_time_limit_leaves_out_a_run(fake_runs, capsys):
     assert in_checkout.main(["--at-most", "1", "--output", "out"]) == 1
     assert "time limit reached" in unwrapped(capsys.readouterr().out)
     assert len(json.loads(Path("out/calls.json").read_text())["missing"]) == 12
+
+
+def test_the_worker_for_other_clients_runs_on_an_older_python_without_this_package():
+    path = Path(sys.modules[comparison_plan.__module__].__file__).with_name("worker.py")
+    ast.parse(source := path.read_text(), feature_version=(3, 14))
+    assert "etcd_pinwheel" not in source
 
 
 def test_a_client_that_cannot_be_installed_fails_with_the_reason(monkeypatch, tmp_path):
