@@ -248,6 +248,8 @@ class Race:
         stalls_at = silent_since + min(
             self._channel.budget.stall_seconds, self._channel.signal.limit(self._delay)
         )
+        # One recent response answers for all the attempts that wait on a connection
+        stalls_at = max(stalls_at, last.call.subchannel.liveness.passed_at + PROMPT_SECONDS)
         if now + MIN_ATTEMPT_SECONDS < stalls_at:
             return stalls_at
         self._doubted = last
