@@ -207,7 +207,7 @@ def check(record, app):
         stayed_calm = record.was_calm(app, session.start, stopped_at)
         is_paused = record.was_paused(app, session.closing_at, end + SLACK_SECONDS)
         problems = {
-            "safety.close": () if is_paused else _delays(session, stayed_calm),
+            "safety.close": () if is_paused else _delays(record.plan, session, stayed_calm),
             "safety.close_error": _wrong_outcomes(session, stayed_calm),
             "safety.close_release": _remaining_keys(record, session) if is_calm else (),
             "safety.close_holder": holders.early_releases(record, app, session),
@@ -219,10 +219,11 @@ def check(record, app):
                 yield Violation(rule, app, session.closing_at, f"{session.name}: {text}")
 
 
-def _delays(session, is_calm):
+def _delays(plan, session, is_calm):
     # A leader's operation ends with its function. If close() could not wait for that and the
     # resignation, the leader resigns afterward on a new connection, which may time out in a fault.
-    resign_seconds = 0 if is_calm else CLOSE_SECONDS
+    # Otherwise it takes three writes, each with up to two round trips between members.
+    resign_seconds = 3 * 4 * plan.peer_latency_seconds if is_calm else CLOSE_SECONDS
     late = [
         max(run.end, session.closed_at) + resign_seconds
         for run in (*session.runs, *session.holds)
