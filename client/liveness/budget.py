@@ -8,8 +8,8 @@ any size thus adds a fixed fraction to its load. A reserve for each client would
 large compared with the traffic of a quiet client, and all clients spend it at the same moment.
 
 Rule 2: trials. Without savings, a client gets single RPCs at growing intervals. They start over
-once the cluster is prompt. While it is slow, only total silence buys one: a slow response already
-shows what a trial would find.
+once the cluster is prompt. While it stays slow, only total silence buys one, because its slow
+responses already show what a trial would find.
 
 First attempts, due lease renewals and their failover never ask the budget.
 """
@@ -80,9 +80,10 @@ class Budget:
         self._fade(now)
         if self.spend(1):
             return True
-        due_at = self._tried_at + self._trial_seconds
-        if self._signal.is_slow:
-            due_at = max(self._tried_at, self._signal.responded_at) + TRIAL_SECONDS
+        signal = self._signal
+        due_at = self._tried_at + (TRIAL_SECONDS if signal.is_slow else self._trial_seconds)
+        if signal.is_starved:
+            due_at = max(due_at, signal.responded_at + TRIAL_SECONDS)
         if now < due_at:
             return False
         self._tried_at = now

@@ -81,6 +81,11 @@ class Signal(Peak):
             self._slow_until = self._slow_at + PATIENCE_SECONDS
         self.is_slow = now <= self._slow_until
 
+    @property
+    def is_starved(self) -> bool:
+        """Whether the cluster is slow again and again, and not just after one stall."""
+        return self.is_slow and self._slow_until > self._slow_at + PATIENCE_SECONDS
+
     def limit(self, min_seconds: float) -> float:
         """Return a time limit for a response, which grows while the cluster is slow."""
         least = max(min_seconds, PATIENCE_SECONDS) if self.is_slow else min_seconds

@@ -91,7 +91,13 @@ def test_a_slow_cluster_gets_only_rare_trials(client):
     assert set(client.trial_intervals(60)) == {TRIAL_SECONDS}
 
 
+def test_one_stall_leaves_a_trial(client):
+    client.respond(latency=2)
+    assert client.budget.allows(client.now)
+
+
 def test_a_slow_cluster_that_keeps_responding_gets_no_trial(client):
+    client.respond(latency=1)
     for _ in range(30):
         client.respond(latency=1, every=2)
         assert not client.budget.allows(client.now)
