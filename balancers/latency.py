@@ -18,7 +18,7 @@ class Latency:
     for twice its age, because that member is probably far away.
     """
 
-    __slots__ = ("_memory", "expires_at", "sample_at", "seconds")
+    __slots__ = ("expires_at", "sample_at", "seconds")
 
     def __init__(self) -> None:
         self.seconds = 0.0
@@ -26,7 +26,6 @@ class Latency:
         self.sample_at = -inf
         """Only requests sent from then on are samples. Slow ones would dominate by end time."""
         self.expires_at = -inf
-        self._memory = MEMORY_SECONDS
 
     def current(self, now: float) -> float:
         """Return the average, or 0 if it has expired."""
@@ -40,9 +39,7 @@ class Latency:
 
     def set(self, seconds: float, now: float) -> None:
         """Replace the average."""
-        if not self.seconds / 2 < seconds < self.seconds * 2:
-            self._memory = MEMORY_SECONDS
-        elif now >= self.expires_at:
-            self._memory = min(2 * (now - self.sample_at), MAX_MEMORY_SECONDS)
-        self.seconds, self.sample_at = seconds, now + SAMPLE_SECONDS
-        self.expires_at = now + self._memory
+        memory = MEMORY_SECONDS
+        if now >= self.expires_at and self.seconds / 2 < seconds < self.seconds * 2:
+            memory = min(2 * (now - self.sample_at), MAX_MEMORY_SECONDS)
+        self.seconds, self.sample_at, self.expires_at = seconds, now + SAMPLE_SECONDS, now + memory

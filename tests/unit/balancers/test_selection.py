@@ -127,6 +127,17 @@ def test_a_member_that_has_become_fast_is_found():
     assert share(client.load(READ, 4), A) > 0.3
 
 
+def test_an_idle_period_does_not_prolong_a_later_exclusion():
+    client = Routing(round_trips=dict.fromkeys(MEMBERS, 0.02))
+    client.load(READ, 3000, every=300)
+    client.load(READ, 2)
+    client.cluster.round_trips[A] = 0.034
+    client.load(READ, 0.7)
+    client.cluster.round_trips[A] = 0.02
+    client.load(READ, 6)
+    assert share(client.load(READ, 4), A) > 0.25
+
+
 @pytest.mark.parametrize(("every", "max_share"), [(0.01, 0.01), (10, 0.05)], ids=["busy", "quiet"])
 def test_trials_are_rare(every, max_share):
     assert 0 < share(far_apart().load(READ, 1000 * every, every=every), A, C) <= max_share
