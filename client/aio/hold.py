@@ -137,12 +137,13 @@ class AsyncHold:
             self.drop()
 
     async def _release(self, seconds: float, core: AsyncRecipeCore) -> None:
+        deadline, keeper = monotonic() + seconds, self._keeper
         if self._claim is not None:
             await self._claim.release_through(core, seconds)
-        keeper = self._keeper
         keeper.holds.discard(self)
-        if keeper.needs_revoking and not any(hold.is_kept for hold in list(keeper.holds)):
-            await core.run_operation(revoke_until_known, keeper.id, seconds)
+        is_unused = keeper.needs_revoking and not any(hold.is_kept for hold in list(keeper.holds))
+        if is_unused and (left := deadline - monotonic()) > 0:
+            await core.run_operation(revoke_until_known, keeper.id, left)
             keeper.close()
 
     def drop(self) -> None:

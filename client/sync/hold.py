@@ -138,12 +138,13 @@ class Hold:
             self.drop()
 
     def _release(self, seconds: float, core: RecipeCore) -> None:
+        deadline, keeper = monotonic() + seconds, self._keeper
         if self._claim is not None:
             self._claim.release_through(core, seconds)
-        keeper = self._keeper
         keeper.holds.discard(self)
-        if keeper.needs_revoking and not any(hold.is_kept for hold in list(keeper.holds)):
-            core.run_operation(revoke_until_known, keeper.id, seconds)
+        is_unused = keeper.needs_revoking and not any(hold.is_kept for hold in list(keeper.holds))
+        if is_unused and (left := deadline - monotonic()) > 0:
+            core.run_operation(revoke_until_known, keeper.id, left)
             keeper.close()
 
     def drop(self) -> None:

@@ -157,6 +157,16 @@ async def test_an_outage_delays_the_late_releases_only_once(etcd_cluster, etcd):
     assert now() - began <= 2 + PROMPT
 
 
+@each_claim
+async def test_the_requests_of_a_late_release_share_its_time(etcd_cluster, etcd, kind):
+    with suppress(ClientClosed):
+        async with await claim_of(kind, etcd, is_shared=False):
+            await etcd.close()
+            etcd_cluster[0].slow_disk(1.5)
+            began = now()
+    assert now() - began <= 2 + PROMPT
+
+
 @pytest.mark.parametrize("cleanup_seconds", [1, 3])
 async def test_leaving_a_shared_lease_waits_for_its_holders(etcd, direct, cleanup_seconds):
     ends = []
