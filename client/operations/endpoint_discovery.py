@@ -342,7 +342,7 @@ class Discovery:
         """Run discovery until it has endpoints, or periodically if ``sync_interval`` is set."""
         while self._caller.channel.closed is None:
             error = yield from self._attempt(self.once(is_internal=True))
-            seconds = self._next_delay(is_outage=error is not None and is_temporary(error))
+            seconds = self._next_delay(error)
             if seconds is None:
                 return
             yield from self._sleep(seconds, has_failed=error is not None)
@@ -365,15 +365,19 @@ class Discovery:
         self._failures = 0
         return None
 
-    def _next_delay(self, *, is_outage: bool) -> float | None:
+    def _next_delay(self, error: Exception | None) -> float | None:
         """Return the delay before the next sync, with jitter, or None to stop."""
         if not self._endpoint_set.endpoints:
             return self._backoff.seconds(self._failures)
         interval = self._config.sync_interval
         if interval is None:
             return None
-        if is_outage and set(self._endpoint_set.endpoints) != set(self._discovered):
-            return min(interval, self._backoff.seconds(self._failures))
+        if error and set(self._endpoint_set.endpoints) != set(self._discovered):
+            if is_temporary(error):
+                return min(interval, self._backoff.seconds(self._failures))
+            if isinstance(error, DiscoveryFailed):  # the members are busy, or out of reach for good
+                rarely = Backoff(self._random, first_seconds=ENDPOINT_SECONDS, max_seconds=interval)
+                return rarely.seconds(self._failures)
         return interval * self._random.uniform(0.9, 1.1)
 
     def _sleep(self, seconds: float, *, has_failed: bool) -> Flow[None]:

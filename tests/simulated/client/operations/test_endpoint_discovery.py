@@ -113,6 +113,23 @@ async def on_the_stable_address(cluster, connect, **settings):
     return client, stable
 
 
+async def test_a_sync_that_reached_no_member_is_repeated(cluster, connect):
+    client, _ = await on_the_stable_address(cluster, connect)
+    await until(lambda: len(client.endpoints) == 3, 10)
+
+
+@simulated(size=1)
+async def test_members_that_stay_unreachable_cost_few_extra_syncs(cluster, connect):
+    stable = cluster.load_balancer()
+    block_members(cluster, resets=True)
+    # The default policy's spare connection would list the members too
+    await warm(connect(stable.endpoint, balancer="round_robin", sync_interval=60))
+    before = cluster.received()
+    await asyncio.sleep(150)
+    syncs = (cluster.received() - before).rpcs["MemberList"]
+    assert syncs == 7  # after about 1, 3, ..., 63 and 123 s
+
+
 @pytest.mark.sampled(cases=2)
 @pytest.mark.parametrize("fault", ["resets", "silent"])
 async def test_the_discovered_endpoints_are_the_fallback_in_turn(cluster, connect, policy, fault):
