@@ -38,14 +38,15 @@ def wait_for_endpoint(tracker: AttemptTracker, call: Call, request: PickInfo) ->
     """Wait until the balancer picks an endpoint, or raise the call's error when time is up."""
     channel, state = tracker.channel, tracker.state_of(call)
     connect_by = min(call.deadline, call.clock() + call.options.endpoint_timeout)
-    has_time = True
+    has_time, is_held = True, False
     try:
         while True:
             seen, now = channel.dispatcher.version, call.clock()
-            is_held = channel.holds(request, now)  # before the pick, after which a hold may end
-            with call.waiting("connect"):  # a pick may load certificates and dial
-                if has_time and (subchannel := channel.pick(request, now, state.tried)):
-                    return subchannel
+            if has_time:
+                is_held = channel.holds(request, now)  # before the pick, after which a hold may end
+                with call.waiting("connect"):  # a pick may load certificates and dial
+                    if subchannel := channel.pick(request, now, state.tried):
+                        return subchannel
             if is_held:
                 channel.hold_started(state)
             if conflict := channel.guard.conflict:

@@ -11,7 +11,8 @@ Rule 2: trials. Without savings, a client gets single RPCs at growing intervals.
 once the cluster is prompt. While it stays slow, only total silence buys one, because its slow
 responses already show what a trial would find.
 
-First attempts, due lease renewals and their failover never ask the budget.
+First attempts, due lease renewals and their failover never ask the budget. Nor does the first check
+after a connection is lost.
 """
 
 from math import exp, inf

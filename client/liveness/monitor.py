@@ -87,8 +87,8 @@ class Monitor[C: Connection]:
         self._lost_at = -inf
         """When a connection last failed or was lost, whose member may have been the leader."""
         self.searching_since = self._search_at = inf
-        self._has_waited = False
-        """Whether a check took so long to fail that its successor needs no budget."""
+        self._has_free_check = False
+        """Whether a lost connection or a check that took long to fail has paid for the next one."""
         self.lease_deadline = inf
         """When a lease that waits for the search will be lost."""
         self.review_at = -inf
@@ -118,8 +118,8 @@ class Monitor[C: Connection]:
         self.review_at = -inf
 
     def lost(self, now: float) -> None:
-        """Record the loss of a connection."""
-        self._lost_at, self.review_at = now, -inf
+        """Record the loss of a connection. A check costs far less than replacing it."""
+        self._lost_at, self.review_at, self._has_free_check = now, -inf, True
 
     # Requests
 
@@ -200,7 +200,7 @@ class Monitor[C: Connection]:
             state.check_at = now + min(max(now - state.since, PROMPT_SECONDS), longest)
             # A leaderless member kept it waiting. In a gap, every write would poll that member.
             if now - sent_at >= PATIENCE_SECONDS and not self._is_overtaken(state):
-                state.check_at, self._has_waited = now, True
+                state.check_at, self._has_free_check = now, True
 
     def _record_finding(self, state: Liveness, health: Health, now: float) -> None:
         if not health.answered:
@@ -354,8 +354,8 @@ class Monitor[C: Connection]:
             if not (each.liveness.is_checking or each.liveness.unfit)
             and not (each.liveness.suspect_at <= now < each.liveness.check_at)
         ]
-        is_free = self._has_waited and not any(e.liveness.is_checking for e in watched)
-        self._has_waited = False
+        is_free = self._has_free_check and not any(e.liveness.is_checking for e in watched)
+        self._has_free_check = False
         if idle and (is_free or now < self.lease_deadline < inf or self._budget.allows(now)):
             self._random.shuffle(idle)
             self._check(max(idle, key=lambda each: each.liveness.since), now)

@@ -6,6 +6,7 @@ import pytest
 
 from etcd_pinwheel import CallError, NotSent, StaleRead, TimedOut
 from etcd_pinwheel.client.channel.checks import Checks
+from etcd_pinwheel.client.error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from etcd_pinwheel.client.liveness.budget import Budget
 from tests.support.faults.kinds import KILL, SILENT_FAULTS
 from tests.support.faults.simulated import (
@@ -99,6 +100,29 @@ async def test_a_write_after_the_leader_is_killed_waits_for_the_election(cluster
     assert (await etcd.get("k")).version == 2
 
 
+async def test_a_lost_leader_holds_writes_although_a_stall_has_spent_the_budget(
+    cluster, etcd, monkeypatch
+):
+    monkeypatch.setattr(Budget, "allows", lambda *_: False)
+    await warm(etcd)
+    cluster.leader().kill()
+    await asyncio.sleep(PROMPT)
+    await etcd.put("k", "v")
+    assert etcd.held_writes.total == 1
+
+
+async def test_a_write_whose_connection_comes_too_late_was_not_held(cluster, connect):
+    member = cluster.leader()
+    client = connect(member.endpoint)
+    member.pause()
+    write = asyncio.create_task(client.put("k", "v", timeout=0.2))
+    await asyncio.sleep(0.2 - MIN_ATTEMPT_SECONDS / 2)
+    member.resume()
+    with pytest.raises(NotSent, match="no endpoint"):
+        await write
+    assert client.held_writes.total == 0
+
+
 async def test_writes_are_held_while_the_only_endpoint_has_no_quorum(cluster, connect):
     member = followers(cluster)[0]
     client = await warm(connect(member.endpoint))
@@ -152,13 +176,15 @@ async def test_writes_do_not_poll_a_cluster_without_a_quorum(cluster, etcd):
     assert (cluster.received() - before).rpcs.total() < 20
 
 
-async def test_a_write_is_not_held_for_the_budget(cluster, etcd, monkeypatch):
+async def test_a_write_is_not_held_for_the_budget(cluster, connect, monkeypatch):
     monkeypatch.setattr(Budget, "allows", lambda *_: False)
-    await warm(etcd)
-    followers(cluster)[0].kill()
-    await asyncio.sleep(PROMPT)
-    await etcd.put("k", "v", timeout=PROMPT)
-    assert etcd.held_writes.total == 0
+    member = followers(cluster)[0]
+    client = await warm(connect(member.endpoint))
+    member.pause()
+    for _ in range(2):
+        with raises_after(1, TimedOut):
+            await client.put("k", "v", timeout=1)
+    assert client.held_writes.total == 0
 
 
 async def test_serializable_reads_do_not_go_backward_on_a_partitioned_member(cluster, connect):

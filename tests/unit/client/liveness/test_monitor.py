@@ -278,11 +278,12 @@ def test_a_late_serializable_read_holds_no_write():
     assert not hang(busy(), A, LOCAL_READ).holds_write()
 
 
-def test_a_write_is_not_held_if_the_budget_allows_no_check():
-    client = lose_leader(Monitored(), is_killed=True)
+@pytest.mark.parametrize("is_killed", [True, False], ids=["killed", "hung"])
+def test_only_a_lost_connection_holds_writes_if_the_budget_allows_no_check(is_killed):
+    client = lose_leader(Monitored(), is_killed=is_killed)
     while client.budget.allows(client.now):
         pass
-    assert not client.holds_write()
+    assert client.holds_write() is is_killed
 
 
 @pytest.mark.parametrize("is_killed", [True, False], ids=["killed", "hung"])
