@@ -30,7 +30,7 @@ from ..channel.plaintext import usable_endpoints
 from ..channel.targets import visit
 from ..config import Config
 from ..endpoints import Endpoint, isolated_endpoints, with_plaintext_consent
-from ..error_handler.backoff import Backoff
+from ..error_handler.backoff import Backoff, BackoffSequence
 from ..error_handler.classification import effective_code
 from ..error_handler.retry_modes import is_temporary
 from ..errors import ClientClosed, ConfigError, DiscoveryFailed, EtcdError
@@ -134,6 +134,10 @@ class Discovery:
         """The tries to leave endpoints that are still connected."""
         self._early_syncs = _Pace(random, clock)
         """The syncs after a fallback, which may lead straight to the next fallback."""
+        self._unreached = BackoffSequence(
+            random, ENDPOINT_SECONDS, config.sync_interval or math.inf
+        )
+        """The delays after syncs that reached none of the advertised addresses."""
         self._failures = 0
         """The background attempts that have failed in a row."""
         self._is_refreshing = False
@@ -376,8 +380,8 @@ class Discovery:
             if is_temporary(error):
                 return min(interval, self._backoff.seconds(self._failures))
             if isinstance(error, DiscoveryFailed):  # the members are busy, or out of reach for good
-                rarely = Backoff(self._random, first_seconds=ENDPOINT_SECONDS, max_seconds=interval)
-                return rarely.seconds(self._failures)
+                return self._unreached.next_seconds()
+        self._unreached.reset()
         return interval * self._random.uniform(0.9, 1.1)
 
     def _sleep(self, seconds: float, *, has_failed: bool) -> Flow[None]:

@@ -335,6 +335,8 @@ def test_shrunk_plan_breaks_no_rule(name):
     "seed",
     [
         pytest.param(3000029, id="every_stalled_attempt_causes_a_check"),
+        pytest.param(6214015, id="late_release_gets_its_time_twice"),
+        pytest.param(6214024, id="busy_members_delay_a_sync_by_its_interval"),
         pytest.param(20661, id="reconnect_aborts_slow_writes"),
         pytest.param(21628, id="lone_member_sets_the_write_baseline"),
         pytest.param(21638, id="overtaken_check_slows_the_search"),

@@ -118,6 +118,19 @@ async def test_a_sync_that_reached_no_member_is_repeated(cluster, connect):
     await until(lambda: len(client.endpoints) == 3, 10)
 
 
+async def test_an_earlier_outage_does_not_delay_that_repetition(cluster, connect):
+    stable = cluster.load_balancer()
+    cluster.partition([cluster.app], [stable, *cluster], resets=True)
+    client = connect(stable.endpoint, sync_interval=600)
+    with pytest.raises(CallError):
+        await client.get("k", timeout=100)
+    cluster.heal()
+    block_members(cluster, resets=True)
+    await asyncio.sleep(10)
+    cluster.heal()
+    await until(lambda: len(client.endpoints) == 3, 10)
+
+
 @simulated(size=1)
 async def test_members_that_stay_unreachable_cost_few_extra_syncs(cluster, connect):
     stable = cluster.load_balancer()
@@ -127,7 +140,7 @@ async def test_members_that_stay_unreachable_cost_few_extra_syncs(cluster, conne
     before = cluster.received()
     await asyncio.sleep(150)
     syncs = (cluster.received() - before).rpcs["MemberList"]
-    assert syncs == 7  # after about 1, 3, ..., 63 and 123 s
+    assert 7 <= syncs <= 9  # after 1, 3, ..., 63 and 123 s, or up to twice as soon
 
 
 @pytest.mark.sampled(cases=2)
