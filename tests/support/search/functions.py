@@ -35,6 +35,9 @@ class Run:
     start: float
     end: float = inf
     has_returned: bool = False
+    was_stopping: bool = False
+    """Whether it was a coroutine that returned between its loss and its cancellation. Nobody can
+    tell whether it stopped early, for example because a lock of its own was lost too."""
     writes: list = field(default_factory=list)
     """The revisions of the fenced writes that succeeded."""
 
@@ -105,6 +108,7 @@ class Function:
             if script.ending == RAISES:
                 raise Failure
             run.has_returned = True
+            run.was_stopping = not self._app.is_blocking and leadership.lost.peek() is not None
         except self._hidden as error:
             raise Failure from error
         finally:

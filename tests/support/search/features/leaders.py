@@ -164,7 +164,7 @@ def _check_finished_jobs(record):
             continue
         rivals = [each.subject for each in notes if each.subject.period == job.period]
         others = [run for rival in rivals for run in rival.runs]
-        for run in (run for run in job.runs if run.has_returned):
+        for run in (run for run in job.runs if run.has_returned and not run.was_stopping):
             term = term_of(record, app, run)
             for again in others:
                 is_excused = term.has_expired and term.deleted_at <= again.start
