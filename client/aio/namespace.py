@@ -347,8 +347,9 @@ class AsyncNamespace(AsyncKV):
         takes over, so make the work idempotent. During an outage or an alarm, all machines wait.
 
         If leadership is lost, the asyncio client cancels the work. Threads cannot be canceled, so
-        blocking work must check ``leadership.lost``. Work that was canceled or has seen ``lost``
-        set counts as unfinished, even if it returns. So does any work when the client closes.
+        blocking work must check ``leadership.lost``. Work that was canceled, has seen ``lost`` set
+        or has used a fence that it lost counts as unfinished, even if it returns. So does any work
+        when the client closes.
 
         Args:
             name: The task's name.

@@ -190,6 +190,12 @@ async def call[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kw
     return await result if isawaitable(result) else result
 
 
+def check_not_canceled() -> None:
+    """Raise CancelledError if an application function has suppressed this task's cancellation."""
+    if (task := asyncio.current_task()) and task.cancelling():
+        raise asyncio.CancelledError
+
+
 async def result_of[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
     """Call an application function. Return its result, or the exception that it raised."""
     try:

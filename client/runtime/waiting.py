@@ -202,6 +202,10 @@ def call[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) 
     return result
 
 
+def check_not_canceled() -> None:
+    """Do nothing, because threads cannot be canceled."""
+
+
 def result_of[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:
     """Call an application function. Return its result, or the exception that it raised."""
     try:

@@ -101,6 +101,8 @@ class Claim:
         """Whether ``open`` has been called."""
         self._holds = False
         """Whether the claim was ever acquired. It may have been lost or released since."""
+        self._is_fenced = False
+        """Whether the application has read the fence, through which it can learn of a loss."""
         self._lost: ClaimLoss | None = None
         self._deletion: KeyDeletion | None = None
         """Detects deletion of the key, even if the lease stays alive."""
@@ -267,6 +269,7 @@ class Claim:
         External systems can use it to reject delayed writes from earlier holders. In etcd
         transactions, use ``condition`` instead.
         """
+        self._is_fenced = True
         return self._held().create_revision
 
     @property
@@ -426,6 +429,11 @@ class Claim:
 def lease_of(claim: Claim) -> Lease:
     """Return a claim's lease, which the application must not get if the claim owns it."""
     return claim._lease
+
+
+def is_fenced(claim: Claim) -> bool:
+    """Return whether the application has read the claim's ``fence`` or ``condition``."""
+    return claim._is_fenced
 
 
 def hold_of(claim: Claim) -> Hold:

@@ -14,8 +14,9 @@ from ...keys import KeyLike
 from ...operations.lease import to_ttl
 from ...recipes.lock_queue import holder_value
 from ...recipes.periods import Every, Task, task_for
-from ...runtime.async_waiting import call, check_callback
+from ...runtime.async_waiting import call, check_callback, check_not_canceled
 from ...runtime.events import ALARM_ERRORS
+from ..claim import is_fenced
 from ..election import campaign_with_retries, full_name
 from ..lock import AsyncLeadership
 from ..recipe_core import AsyncRecipeCore, kv_of
@@ -56,8 +57,9 @@ async def once(
                 return False
             if await _finish(work, term):
                 _check_no_shutdown(core)
-                await _retry_in_outage(core, what, partial(_record, core, task, own_name))
-                return True
+                if await _retry_in_outage(core, what, partial(_fence_held, core, term.leadership)):
+                    await _retry_in_outage(core, what, partial(_record, core, task, own_name))
+                    return True
 
 
 async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: AsyncTerm) -> bool:
@@ -66,6 +68,7 @@ async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: As
 
     async def finish() -> bool:
         await call(work, leadership)
+        check_not_canceled()
         return not leadership.lost.was_seen()
 
     try:
@@ -74,6 +77,14 @@ async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: As
         if not leadership.lost:
             raise
         return False
+
+
+async def _fence_held(core: AsyncRecipeCore, leadership: AsyncLeadership) -> bool:
+    """Return False if the work may have stopped early because a fenced write was rejected."""
+    if not is_fenced(leadership):
+        return True
+    own = await kv_of(core).get(leadership.key)
+    return own is not None and own.create_revision == leadership.fence
 
 
 def _check_no_shutdown(core: AsyncRecipeCore) -> None:

@@ -16,7 +16,8 @@ from ...operations.lease import to_ttl
 from ...recipes.lock_queue import holder_value
 from ...recipes.periods import Every, Task, task_for
 from ...runtime.events import ALARM_ERRORS
-from ...runtime.waiting import call, check_callback
+from ...runtime.waiting import call, check_callback, check_not_canceled
+from ..claim import is_fenced
 from ..election import campaign_with_retries, full_name
 from ..lock import Leadership
 from ..recipe_core import RecipeCore, kv_of
@@ -57,8 +58,9 @@ def once(
                 return False
             if _finish(work, term):
                 _check_no_shutdown(core)
-                _retry_in_outage(core, what, partial(_record, core, task, own_name))
-                return True
+                if _retry_in_outage(core, what, partial(_fence_held, core, term.leadership)):
+                    _retry_in_outage(core, what, partial(_record, core, task, own_name))
+                    return True
 
 
 def _finish(work: Callable[[Leadership], object], term: Term) -> bool:
@@ -67,6 +69,7 @@ def _finish(work: Callable[[Leadership], object], term: Term) -> bool:
 
     def finish() -> bool:
         call(work, leadership)
+        check_not_canceled()
         return not leadership.lost.was_seen()
 
     try:
@@ -75,6 +78,14 @@ def _finish(work: Callable[[Leadership], object], term: Term) -> bool:
         if not leadership.lost:
             raise
         return False
+
+
+def _fence_held(core: RecipeCore, leadership: Leadership) -> bool:
+    """Return False if the work may have stopped early because a fenced write was rejected."""
+    if not is_fenced(leadership):
+        return True
+    own = kv_of(core).get(leadership.key)
+    return own is not None and own.create_revision == leadership.fence
 
 
 def _check_no_shutdown(core: RecipeCore) -> None:

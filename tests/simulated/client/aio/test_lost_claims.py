@@ -149,6 +149,31 @@ async def test_once_does_not_record_a_coroutine_that_ignores_its_cancellation(et
     assert runs == [0, 0]
 
 
+@pytest.mark.parametrize("fence", ["condition", "fence"])
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_once_records_a_fenced_function_only_if_it_still_leads(etcd_client, fence, is_lost):
+    etcd, runs = etcd_client.namespace("app/"), []
+
+    def work(leadership):
+        runs.append(getattr(leadership, fence))
+        if is_lost and len(runs) == 1:
+            etcd.delete(leadership.key)
+
+    assert etcd.once("job", work)
+    assert len(runs) == 1 + is_lost
+
+
+async def test_once_does_not_record_a_coroutine_whose_own_task_was_canceled(etcd):
+    async def work(_):
+        asyncio.current_task().cancel()
+        with suppress(asyncio.CancelledError):
+            await asyncio.sleep(TTL)
+
+    with pytest.raises(asyncio.CancelledError):
+        await etcd.once("job", work)
+    assert await etcd.count("job.once/", prefix=True) == 0
+
+
 async def test_once_does_not_record_a_job_that_ends_during_the_drain(etcd, direct):
     with patch("etcd_pinwheel.client.aio.client.close_on_signal") as install:
         etcd.close_on_signal(drain=5)
