@@ -24,7 +24,8 @@ class AwaitedCall(UnaryCall):
     """
 
     _asyncio_future_blocking = False
-    _is_cancelled = False
+    _cancel_args: tuple[Any, ...] | None = None
+    """The arguments of the CancelledError, by which anyio recognizes its own."""
     _callback: Callable[..., Any] | None = None
     _context: Context
     _is_detached = False
@@ -93,10 +94,10 @@ class AwaitedCall(UnaryCall):
         if self.ended:
             return False
         self._wire.cancel(self)
-        self.ended = self._is_cancelled = True
+        self.ended, self._cancel_args = True, () if msg is None else (msg,)
         self._wire.resume_soon(self)
         return True
 
     def result(self) -> None:
-        if self._is_cancelled:
-            raise asyncio.CancelledError
+        if self._cancel_args is not None:
+            raise asyncio.CancelledError(*self._cancel_args)
