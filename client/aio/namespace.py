@@ -348,8 +348,8 @@ class AsyncNamespace(AsyncKV):
 
         If leadership is lost, the asyncio client cancels the work. Threads cannot be canceled, so
         blocking work must check ``leadership.lost``. Work that was canceled, has seen ``lost`` set
-        or has used a fence that it lost counts as unfinished, even if it returns. So does any work
-        when the client closes.
+        or has used the ``condition`` of a leadership that it lost counts as unfinished, even if it
+        returns. So does any work when the client closes.
 
         Args:
             name: The task's name.

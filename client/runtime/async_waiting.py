@@ -193,7 +193,7 @@ async def call[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kw
 def check_not_canceled() -> None:
     """Raise CancelledError if an application function has suppressed this task's cancellation."""
     if (task := asyncio.current_task()) and task.cancelling():
-        raise asyncio.CancelledError
+        raise asyncio.CancelledError("the function suppressed a cancellation without uncancel()")
 
 
 async def result_of[**P](function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:

@@ -11,6 +11,7 @@ from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import waits_out
 from ...errors import ClientClosed, EtcdError
 from ...keys import KeyLike
+from ...lease.renewal import LossReason
 from ...operations.lease import to_ttl
 from ...recipes.lock_queue import holder_value
 from ...recipes.periods import Every, Task, task_for
@@ -60,6 +61,8 @@ async def once(
                 if await _retry_in_outage(core, what, partial(_fence_held, core, term.leadership)):
                     await _retry_in_outage(core, what, partial(_record, core, task, own_name))
                     return True
+            if term.leadership.lost.peek() is LossReason.RESIGNED:  # it would do so in every run
+                term.leadership.lost.check()
 
 
 async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: AsyncTerm) -> bool:

@@ -149,18 +149,31 @@ async def test_once_does_not_record_a_coroutine_that_ignores_its_cancellation(et
     assert runs == [0, 0]
 
 
-@pytest.mark.parametrize("fence", ["condition", "fence"])
 @pytest.mark.parametrize("is_lost", [False, True])
-def test_once_records_a_fenced_function_only_if_it_still_leads(etcd_client, fence, is_lost):
+def test_once_records_a_fenced_function_only_if_it_still_leads(etcd_client, is_lost):
     etcd, runs = etcd_client.namespace("app/"), []
 
     def work(leadership):
-        runs.append(getattr(leadership, fence))
+        runs.append(leadership.condition)
         if is_lost and len(runs) == 1:
             etcd.delete(leadership.key)
 
     assert etcd.once("job", work)
     assert len(runs) == 1 + is_lost
+
+
+def test_once_does_not_repeat_a_function_that_resigns(etcd_client):
+    def work(leadership):
+        assert etcd_client.txn().when(leadership.condition).commit().succeeded
+        leadership.resign()
+
+    with pytest.raises(ClaimLost, match="resigned"):
+        etcd_client.once("job", work)
+
+
+async def test_once_does_not_repeat_a_coroutine_that_resigns(etcd):
+    with pytest.raises(ClaimLost, match="resigned"):
+        await etcd.once("job", lambda leadership: leadership.resign())
 
 
 async def test_once_does_not_record_a_coroutine_whose_own_task_was_canceled(etcd):
