@@ -12,8 +12,9 @@ from .job import Job
 from .recording import FleetRecord, Recording
 from .worker_process import WorkerProcess
 
-CLIENTS_PER_PROCESS: Final = 100
-"""A fleet gets a process for each such group, as long as there are cores."""
+CLIENTS_PER_PROCESS: Final = 50
+PROCESSES_PER_CORE: Final = 2
+"""Members that hash passwords keep several threads busy, and would starve a single process."""
 
 
 class FleetProcesses:
@@ -23,7 +24,8 @@ class FleetProcesses:
         self, client: ClientSpec, job: Job, start: Callable[[ClientSpec, Job], WorkerProcess]
     ) -> None:
         self.client, self.job = client, job
-        count = min(ceil(job.clients / CLIENTS_PER_PROCESS), os.cpu_count() or 1)
+        limit = PROCESSES_PER_CORE * (os.cpu_count() or 1)
+        count = min(ceil(job.clients / CLIENTS_PER_PROCESS), limit)
         self._workers = [start(client, replace(job, worker=n, workers=count)) for n in range(count)]
 
     def wait_until_ready(self) -> None:
