@@ -264,6 +264,7 @@ async def _send_slow_responses(world):
             (each.host, each.name) == (app.name, "connection_replaced") and each.seconds > began
             for each in world.cluster.timeline
         )
+        count -= bool(world.plan.stream_timeout_seconds)  # the proxy may cut the oldest stream
         world.record.apps[app].slow_response = event is not None, count
 
     with slow_responses(seconds) as attempts:
