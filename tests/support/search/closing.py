@@ -224,10 +224,12 @@ def _delays(plan, session, is_calm):
     # resignation, the leader resigns afterward on a new connection, which may time out in a fault.
     # Otherwise it takes three writes, each with up to two round trips between members.
     resign_seconds = 3 * 4 * plan.peer_latency_seconds if is_calm else CLOSE_SECONDS
+    # After its function, once() holds on while it tries to write the record
+    recording = [run for run in session.runs if run.has_returned and b".once/" in run.key]
     late = [
         max(run.end, session.closed_at) + resign_seconds
         for run in (*session.runs, *session.holds)
-        if run.end > session.closing_at + _PROMPT_SECONDS
+        if run.end > session.closing_at + _PROMPT_SECONDS or (run in recording and not is_calm)
     ]
     if (seconds := session.closed_at - session.closing_at) > CLOSE_SECONDS + SLACK_SECONDS:
         yield f"close() took {seconds:.1f} s"
