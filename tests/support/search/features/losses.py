@@ -68,6 +68,10 @@ class Attempts(NamedTuple):
     has_returned: bool
 
 
+_WHILE_STOPPING = "while stopping"
+"""The end of a coroutine between its loss and its cancellation, which may count either way."""
+
+
 class _Work:
     """A function that returns normally when it is told to stop. Its first run may lose its key."""
 
@@ -86,7 +90,7 @@ class _Work:
             if is_evicted:
                 await self._etcd.delete(leadership.key)
             await asyncio.sleep(seconds)
-            self.finished[-1] = True
+            self.finished[-1] = _WHILE_STOPPING if leadership.lost.peek() else True
 
     def _block(self, leadership):
         is_evicted, seconds = self._begin()
@@ -119,4 +123,4 @@ def _only_finished_work_is_recorded(record, note):
 @checks("safety.finished_job", stopped_job)
 def _finished_work_is_not_repeated(_, note):
     name, finished, _ = note.subject
-    return any(finished[:-1]) and f"{name} ran again after it had finished"
+    return True in finished[:-1] and f"{name} ran again after it had finished"
