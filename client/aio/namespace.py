@@ -362,6 +362,9 @@ class AsyncNamespace(AsyncKV):
 
         Returns:
             True if this call completed the work, False if it was already done for this period.
+
+        Raises:
+            ClaimLost: The work resigned, and was not recorded.
         """
         return await once(core_of(self), name, work, every, period, ttl)
 

@@ -361,6 +361,9 @@ class Namespace(KV):
 
         Returns:
             True if this call completed the work, False if it was already done for this period.
+
+        Raises:
+            ClaimLost: The work resigned, and was not recorded.
         """
         return once(core_of(self), name, work, every, period, ttl)
 
