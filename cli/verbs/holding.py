@@ -11,6 +11,7 @@ from ...client.errors import ClaimLost
 from ...client.keys import text_of
 from ...client.lease.renewal import LossReason
 from ...client.platforms import exit_code_of
+from ...client.sync.claim import fence_of
 from ...client.sync.lock import Leadership, Lock
 from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpcs import KV_RANGE
@@ -76,7 +77,9 @@ def show(session: Session, key: bytes) -> None:
 
 def run_command(command: Sequence[str], lock: Held, run: Run) -> Outcome:
     """Run a command while the lock is held, and return when the lock can be released."""
-    variables = {"ETCD_LOCK_KEY": lock.key, "ETCD_LOCK_REV": str(lock.fence).encode()}
+    # Every command gets the fence, which must not make once() repeat it after an outage
+    fence = fence_of(lock) if isinstance(lock, Leadership) else lock.fence
+    variables = {"ETCD_LOCK_KEY": lock.key, "ETCD_LOCK_REV": str(fence).encode()}
     stdin = subprocess.DEVNULL if is_etcdctl() else None
 
     def on_lost(reason: LossReason) -> None:

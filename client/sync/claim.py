@@ -102,7 +102,7 @@ class Claim:
         self._holds = False
         """Whether the claim was ever acquired. It may have been lost or released since."""
         self._is_fenced = False
-        """Whether the application has read ``condition``, through which it can learn of a loss."""
+        """Whether the application has read the fence, through which it can learn of a loss."""
         self._lost: ClaimLoss | None = None
         self._deletion: KeyDeletion | None = None
         """Detects deletion of the key, even if the lease stays alive."""
@@ -269,12 +269,12 @@ class Claim:
         External systems can use it to reject delayed writes from earlier holders. In etcd
         transactions, use ``condition`` instead.
         """
-        return self._held().create_revision
+        self._is_fenced = True
+        return fence_of(self)
 
     @property
     def condition(self) -> Compare:
         """A comparison that is true while the claim is held: ``txn().when(claim.condition)``."""
-        self._is_fenced = True
         return still_held(self._core.full_key(b""), self.key, self.fence)
 
     @property
@@ -432,8 +432,13 @@ def lease_of(claim: Claim) -> Lease:
 
 
 def is_fenced(claim: Claim) -> bool:
-    """Return whether the application has read the claim's ``condition``."""
+    """Return whether the application has read the claim's ``fence`` or ``condition``."""
     return claim._is_fenced
+
+
+def fence_of(claim: Claim) -> int:
+    """Return a claim's fencing token, without recording that the application has read it."""
+    return claim._held().create_revision
 
 
 def hold_of(claim: Claim) -> Hold:

@@ -347,7 +347,7 @@ class Namespace(KV):
 
         If leadership is lost, the asyncio client cancels the work. Threads cannot be canceled, so
         blocking work must check ``leadership.lost``. Work that was canceled, has seen ``lost`` set
-        or has used the ``condition`` of a leadership that it lost counts as unfinished, even if it
+        or has used the fence of a leadership that it lost counts as unfinished, even if it
         returns. So does any work when the client closes.
 
         Args:
@@ -363,7 +363,7 @@ class Namespace(KV):
             True if this call completed the work, False if it was already done for this period.
 
         Raises:
-            ClaimLost: The work resigned, and was not recorded.
+            ClaimLost: The leadership was resigned during the work, which was not recorded.
         """
         return once(core_of(self), name, work, every, period, ttl)
 

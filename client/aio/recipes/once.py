@@ -61,7 +61,7 @@ async def once(
                 if await _retry_in_outage(core, what, partial(_fence_held, core, term.leadership)):
                     await _retry_in_outage(core, what, partial(_record, core, task, own_name))
                     return True
-            if term.leadership.lost.peek() is LossReason.RESIGNED:  # it would do so in every run
+            if term.leadership.lost.peek() is LossReason.RESIGNED:  # every run might resign
                 term.leadership.lost.check()
 
 
@@ -77,7 +77,7 @@ async def _finish(work: Callable[[AsyncLeadership], Awaitable[object]], term: As
     try:
         return bool(await term.run(finish))
     except Exception:
-        if not leadership.lost:
+        if leadership.lost.peek() in (None, LossReason.RESIGNED):
             raise
         return False
 

@@ -62,7 +62,7 @@ def once(
                 if _retry_in_outage(core, what, partial(_fence_held, core, term.leadership)):
                     _retry_in_outage(core, what, partial(_record, core, task, own_name))
                     return True
-            if term.leadership.lost.peek() is LossReason.RESIGNED:  # it would do so in every run
+            if term.leadership.lost.peek() is LossReason.RESIGNED:  # every run might resign
                 term.leadership.lost.check()
 
 
@@ -78,7 +78,7 @@ def _finish(work: Callable[[Leadership], object], term: Term) -> bool:
     try:
         return bool(term.run(finish))
     except Exception:
-        if not leadership.lost:
+        if leadership.lost.peek() in (None, LossReason.RESIGNED):
             raise
         return False
 

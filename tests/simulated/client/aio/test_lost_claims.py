@@ -149,12 +149,13 @@ async def test_once_does_not_record_a_coroutine_that_ignores_its_cancellation(et
     assert runs == [0, 0]
 
 
+@pytest.mark.parametrize("fence", ["condition", "fence"])
 @pytest.mark.parametrize("is_lost", [False, True])
-def test_once_records_a_fenced_function_only_if_it_still_leads(etcd_client, is_lost):
+def test_once_records_a_fenced_function_only_if_it_still_leads(etcd_client, fence, is_lost):
     etcd, runs = etcd_client.namespace("app/"), []
 
     def work(leadership):
-        runs.append(leadership.condition)
+        runs.append(getattr(leadership, fence))
         if is_lost and len(runs) == 1:
             etcd.delete(leadership.key)
 
@@ -168,6 +169,15 @@ def test_once_does_not_repeat_a_function_that_resigns(etcd_client):
         leadership.resign()
 
     with pytest.raises(ClaimLost, match="resigned"):
+        etcd_client.once("job", work)
+
+
+def test_a_resignation_does_not_hide_the_error_of_a_job(etcd_client):
+    def work(leadership):
+        leadership.resign()
+        raise KeyError("report")
+
+    with pytest.raises(KeyError, match="report"):
         etcd_client.once("job", work)
 
 
