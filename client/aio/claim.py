@@ -259,7 +259,7 @@ class AsyncClaim:
     @property
     def key(self) -> bytes:
         """The claim's key: ``<name>/<lease id in hex>``."""
-        return self._held().key
+        return self._acquired_key().key
 
     @property
     def fence(self) -> int:
@@ -279,11 +279,11 @@ class AsyncClaim:
     @property
     def lost(self) -> AsyncClaimLoss:
         """The signal that reports whether the claim was lost, and why."""
-        self._held()
+        self._acquired_key()
         assert self._lost is not None
         return self._lost
 
-    def _held(self) -> KeyValue:
+    def _acquired_key(self) -> KeyValue:
         """Return the claim's key, or raise InvalidArgument if the claim was never acquired."""
         if self._key.current is None or not self._holds:
             raise InvalidArgument(f"{self!r} is not open; open it first, e.g. in a `with` block")
@@ -437,7 +437,7 @@ def is_fenced(claim: AsyncClaim) -> bool:
 
 def fence_of(claim: AsyncClaim) -> int:
     """Return a claim's fencing token, without recording that the application has read it."""
-    return claim._held().create_revision
+    return claim._acquired_key().create_revision
 
 
 def hold_of(claim: AsyncClaim) -> AsyncHold:

@@ -72,7 +72,7 @@ class AsyncLockClaim(AsyncClaim):
 
     def check_acquired(self) -> None:
         """Raise InvalidArgument if the claim was never acquired."""
-        self._held()
+        self._acquired_key()
 
     async def release(self, timeout: Duration | None) -> None:
         """Leave the queue, whether or not the claim is held."""
@@ -385,7 +385,7 @@ class AsyncLeadership(AsyncClaim):
             CallError: The write failed. Retrying after ``OutcomeUnknown`` is safe, because the
                 value is written at most once.
         """
-        self._held()
+        self._acquired_key()
         new_value = to_bytes(value, "value")
         self.lost.check()
         if not await self._key.set_value(new_value, timeout):
@@ -405,7 +405,7 @@ class AsyncLeadership(AsyncClaim):
             CallError: Resigning failed. If the candidacy uses the caller's ``lease``, resigning is
                 retried in the background.
         """
-        self._held()
+        self._acquired_key()
         await self._release(timeout)
 
 

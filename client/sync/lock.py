@@ -73,7 +73,7 @@ class LockClaim(Claim):
 
     def check_acquired(self) -> None:
         """Raise InvalidArgument if the claim was never acquired."""
-        self._held()
+        self._acquired_key()
 
     def release(self, timeout: Duration | None) -> None:
         """Leave the queue, whether or not the claim is held."""
@@ -384,7 +384,7 @@ class Leadership(Claim):
             CallError: The write failed. Retrying after ``OutcomeUnknown`` is safe, because the
                 value is written at most once.
         """
-        self._held()
+        self._acquired_key()
         new_value = to_bytes(value, "value")
         self.lost.check()
         if not self._key.set_value(new_value, timeout):
@@ -404,7 +404,7 @@ class Leadership(Claim):
             CallError: Resigning failed. If the candidacy uses the caller's ``lease``, resigning is
                 retried in the background.
         """
-        self._held()
+        self._acquired_key()
         self._release(timeout)
 
 
