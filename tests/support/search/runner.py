@@ -2,14 +2,16 @@
 
 import asyncio
 import logging
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from unittest import mock
 
 from etcd_pinwheel import CallError, WaitTimedOut
 from etcd_pinwheel.base import environment
 from etcd_pinwheel.client.interceptors.attempts import CallState
+from etcd_pinwheel.protos.rpcs import WATCH_WATCH
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
+from etcd_pinwheel.server_stub.simulation.grpc_balancer import _Request
 from etcd_pinwheel.testing import simulate
 from tests.support.client.slow_responses import SLOW_VALUE, slow_responses
 from tests.support.consistency.model import Put
@@ -122,6 +124,21 @@ def _recording_addresses(world):
         return error
 
     return mock.patch.object(CallState, "error", build_and_rename)
+
+
+@contextmanager
+def _recording_cut_watches():
+    """Yield the addresses of the hosts that lose a watch stream to the proxy's stream timeout."""
+    addresses, on_reset = set(), _Request.on_reset
+
+    def record_and_reset(request):
+        is_due = request._timer and request._timer.when() <= asyncio.get_running_loop().time()
+        if is_due and request.path == WATCH_WATCH.path:
+            addresses.add(request.client_address)
+        on_reset(request)
+
+    with mock.patch.object(_Request, "on_reset", record_and_reset):
+        yield addresses
 
 
 async def _run_phases(world, faults_only):
@@ -250,7 +267,7 @@ async def _send_slow_responses(world):
     """Give each long-lived client an event during whose preparation its stream is silent."""
     seconds = world.plan.slow_response_seconds
 
-    async def receive(app, client, attempts):
+    async def receive(app, client):
         etcd, key = world.scope(app, world.view(app, client)), RECIPE_KEYS + b"slow/%a" % app.name
         async with etcd.watch(key) as watch:
             began = world.cluster.timeline.seconds
@@ -264,11 +281,11 @@ async def _send_slow_responses(world):
             (each.host, each.name) == (app.name, "connection_replaced") and each.seconds > began
             for each in world.cluster.timeline
         )
-        count -= bool(world.plan.stream_timeout_seconds)  # the proxy may cut the oldest stream
+        count -= world.hosts[app.name].address in cut_hosts
         world.record.apps[app].slow_response = event is not None, count
 
-    with slow_responses(seconds) as attempts:
+    with slow_responses(seconds) as attempts, _recording_cut_watches() as cut_hosts:
         async with asyncio.TaskGroup() as group:
             for app, client in world.clients.items():
-                world.hosts[app.name].call(group.create_task, receive(app, client, attempts))
+                world.hosts[app.name].call(group.create_task, receive(app, client))
     await asyncio.sleep(DETECTION_SECONDS)  # the recipes' watches have been waiting too
