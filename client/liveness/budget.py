@@ -12,7 +12,7 @@ once the cluster is prompt. While it stays slow, only total silence buys one, be
 responses already show what a trial would find.
 
 First attempts, due lease renewals and their failover never ask the budget. Nor does the first check
-after a connection is lost.
+after a connection fails or is lost.
 """
 
 from math import exp, inf

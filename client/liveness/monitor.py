@@ -88,7 +88,7 @@ class Monitor[C: Connection]:
         """When a connection last failed or was lost, whose member may have been the leader."""
         self.searching_since = self._search_at = inf
         self._has_free_check = False
-        """Whether a lost connection or a check that took long to fail has paid for the next one."""
+        """Whether such a failure, or a check that took long to fail, has paid for the next check."""
         self.lease_deadline = inf
         """When a lease that waits for the search will be lost."""
         self.review_at = -inf
@@ -118,7 +118,7 @@ class Monitor[C: Connection]:
         self.review_at = -inf
 
     def lost(self, now: float) -> None:
-        """Record the loss of a connection. A check costs far less than replacing it."""
+        """Record that a connection failed or was lost. A check costs less than the retries."""
         self._lost_at, self.review_at, self._has_free_check = now, -inf, True
 
     # Requests
@@ -161,7 +161,7 @@ class Monitor[C: Connection]:
         """Record that a connection could not serve a call or a stream."""
         self.suspect(state, now, now, f"a request failed: {failure.name.lower()}")
         self.search(now)
-        self._lost_at = now
+        self.lost(now)
 
     def suspect(self, state: Liveness, since: float, now: float, reason: str = "") -> None:
         """Suspect a connection until it reaches a quorum. Requests after ``since`` overtake it."""

@@ -379,6 +379,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(3100828, id="goaway_cuts_the_search_for_newer_data"),
         pytest.param(4000017, id="rival_wins_after_the_main_stream_has_ended"),
         pytest.param(4000018, id="error_pages_refill_the_budget"),
+        pytest.param(4214120, id="writes_poll_a_leaderless_cluster_after_a_stall"),
         pytest.param(5000007, id="logins_of_an_excluded_endpoint_starve_the_others"),
         pytest.param(5000019, id="short_connections_hide_a_hanging_token"),
         pytest.param(5000335, id="late_renewals_in_a_row_look_prompt"),

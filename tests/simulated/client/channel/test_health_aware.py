@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcd_pinwheel import CallError, NotSent, StaleRead, TimedOut
+from etcd_pinwheel import CallError, NoLeader, NotSent, StaleRead, TimedOut
 from etcd_pinwheel.client.channel.checks import Checks
 from etcd_pinwheel.client.error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from etcd_pinwheel.client.liveness.budget import Budget
@@ -174,6 +174,20 @@ async def test_writes_do_not_poll_a_cluster_without_a_quorum(cluster, etcd):
         with pytest.raises(CallError):
             await etcd.put("k", "v")
     assert (cluster.received() - before).rpcs.total() < 20
+
+
+async def test_a_rejected_write_starts_a_check_although_a_stall_has_spent_the_budget(
+    cluster, etcd, monkeypatch
+):
+    monkeypatch.setattr(Budget, "allows", lambda *_: False)
+    await warm(etcd)
+    for member in followers(cluster):
+        cluster.isolate(member)
+    await asyncio.sleep(3)  # the leader steps down, and every connection stays open
+    before = cluster.received()
+    with pytest.raises(NoLeader):
+        await etcd.put("k", "v")
+    assert (cluster.received() - before).rpcs.total() < 10
 
 
 async def test_a_write_is_not_held_for_the_budget(cluster, connect, monkeypatch):
