@@ -88,7 +88,7 @@ class Monitor[C: Connection]:
         """When a connection last failed or was lost, whose member may have been the leader."""
         self.searching_since = self._search_at = inf
         self._has_free_check = False
-        """Whether such a failure, or a check that took long to fail, has paid for the next check."""
+        """Whether such a failure, or a check that failed slowly, has paid for the next check."""
         self.lease_deadline = inf
         """When a lease that waits for the search will be lost."""
         self.review_at = -inf
