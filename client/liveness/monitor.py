@@ -88,7 +88,7 @@ class Monitor[C: Connection]:
         """When a connection last failed or was lost, whose member may have been the leader."""
         self.searching_since = self._search_at = inf
         self._has_free_check = False
-        """Whether such a failure, or a check that failed slowly, has paid for the next check."""
+        """Whether a lost connection, an unavailable member or a slow check has paid for one."""
         self.lease_deadline = inf
         """When a lease that waits for the search will be lost."""
         self.review_at = -inf
@@ -118,7 +118,7 @@ class Monitor[C: Connection]:
         self.review_at = -inf
 
     def lost(self, now: float) -> None:
-        """Record that a connection failed or was lost. A check costs less than the retries."""
+        """Record the loss of a connection. A check costs far less than replacing it."""
         self._lost_at, self.review_at, self._has_free_check = now, -inf, True
 
     # Requests
@@ -161,7 +161,9 @@ class Monitor[C: Connection]:
         """Record that a connection could not serve a call or a stream."""
         self.suspect(state, now, now, f"a request failed: {failure.name.lower()}")
         self.search(now)
-        self.lost(now)
+        self._lost_at = now
+        if failure is Failure.UNAVAILABLE:  # not a proxy's error, which may be a rate limit
+            self._has_free_check = True
 
     def suspect(self, state: Liveness, since: float, now: float, reason: str = "") -> None:
         """Suspect a connection until it reaches a quorum. Requests after ``since`` overtake it."""

@@ -5,6 +5,7 @@ from itertools import pairwise
 import pytest
 
 from etcd_pinwheel.balancers import Failure
+from etcd_pinwheel.client.liveness.budget import Budget
 from etcd_pinwheel.client.liveness.limits import CHECK_SECONDS, PROMPT_SECONDS, TRIAL_SECONDS
 from tests.support.balancers.routing import LOCAL_READ, MEMBERS, RANGE, READ, WRITE, A, B, C
 from tests.support.client.monitored import (
@@ -284,6 +285,15 @@ def test_only_a_lost_connection_holds_writes_if_the_budget_allows_no_check(is_ki
     while client.budget.allows(client.now):
         pass
     assert client.holds_write() is is_killed
+
+
+@pytest.mark.parametrize("failure", [Failure.UNAVAILABLE, Failure.BROKEN], ids=["member", "proxy"])
+def test_a_members_error_pays_for_a_check_but_a_proxys_does_not(failure, monkeypatch):
+    client = busy()
+    monkeypatch.setattr(Budget, "allows", lambda *_: False)
+    client.set(seconds=1)
+    client.monitor.failed(client.members[A].liveness, failure, client.now)
+    assert client.holds_write() is (failure is Failure.UNAVAILABLE)
 
 
 @pytest.mark.parametrize("is_killed", [True, False], ids=["killed", "hung"])
