@@ -15,6 +15,8 @@ class Settings:
 changed = Event()
 
 with Client() as etcd:
+    releases = etcd.releases("greeter", Settings)
+    releases.publish({"greeting": "hello"})
     settings = etcd.settings("greeter", Settings)
 
     @settings.on_change("greeting")
@@ -24,6 +26,5 @@ with Client() as etcd:
 
     with settings:
         print(settings.current.greeting)
-        other = "good morning" if settings.current.greeting == "hello" else "hello"
-        etcd.releases("greeter", Settings).publish({"greeting": other})
+        releases.publish({"greeting": "good morning"})
         changed.wait(10)

@@ -32,6 +32,8 @@ SAID = {
     "recipes/work_queue.py": "made cat.jpg\nmade dog.jpg\n",
 }
 """The output of the programs that need only a member."""
+LOGGED = {"recipes/changing_settings.py": ["settings_doubtful"]}
+"""The events that they log, each of which the changelog announces."""
 RECIPES = "tests/integration/client/aio/recipes/test_programs.py"
 OPERATIONS = "tests/interop/operations"
 TESTED = {
@@ -104,7 +106,8 @@ def test_a_released_example_prints_the_same_output(name: str, released: Path) ->
             timeout=100,
             check=False,
         )
-    assert (done.stderr, done.returncode) == ("", 0)
+    logged = [line.partition(" ")[0] for line in done.stderr.splitlines()]
+    assert (logged, done.returncode) == (LOGGED.get(name, []), 0), done.stderr
     assert SAID[name] in done.stdout
 
 
