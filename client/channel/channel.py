@@ -33,7 +33,7 @@ from .pool import Pool
 from .reconnect_backoff import ReconnectBackoff
 from .state_changes import StateChanges, cause_of, describe_outcome
 from .subchannel import Runtime, State, Subchannel, streams_on
-from .supervisor import Supervisor
+from .supervisor import Supervisor, with_failed_check
 lazy from ..auth import login
 lazy from ..auth.login import Login
 lazy from ..auth.sources import Source
@@ -462,7 +462,7 @@ class Channel:
                 calls=each.record.calls,
                 failures=each.record.failures,
                 streams=len(streams_on(self.pool.all_of(url))),
-                status=statuses[url],
+                status=with_failed_check(statuses[url], each),
                 health=each.record.health,
                 transport=self._transport,
                 zone=each.endpoint.zone,

@@ -135,6 +135,14 @@ class Supervisor:
         self._checks.start(check, subchannel, then, health.unanswered, CHECK_SECONDS)
 
 
+def with_failed_check(status: EndpointStatus, subchannel: Subchannel) -> EndpointStatus:
+    """Show a failed check like an ejection. After a loss of quorum, no member is ever ejected."""
+    state = subchannel.liveness
+    if status.eligible and state.has_failed_check:
+        return replace(status, eligible=False, reason=state.reason)
+    return status
+
+
 def _with_ejection(status: EndpointStatus, subchannel: Subchannel, now: float) -> EndpointStatus:
     record, state = subchannel.record, subchannel.liveness
     status = replace(status, ejections=status.ejections + record.ejections)

@@ -50,6 +50,7 @@ class Liveness:
         self.needs_quorum = False
         """Whether only a response that proves a quorum clears it."""
         self.reason = "no response"
+        self.has_failed_check = False
         self.eject_at = inf
         self.is_reprieved = False
         self.ejected_at = inf

@@ -195,6 +195,7 @@ class Monitor[C: Connection]:
             self._responded(state, sent_at, now, has_quorum=True)
         else:
             self.suspect(state, now, now, "" if state.unfit else health.reason or "no leader")
+            state.has_failed_check = True
         if self.searching_since < inf and not self._signal.was_prompt_since(sent_at - LATE_SECONDS):
             self._search_at = now  # this check has proved too little
         if now >= state.suspect_at:

@@ -190,6 +190,22 @@ async def test_a_rejected_write_starts_a_check_although_a_stall_has_spent_the_bu
     assert (cluster.received() - before).rpcs.total() < 10
 
 
+@pytest.mark.parametrize("is_idle", [False, True], ids=["writing", "idle"])
+async def test_the_last_member_is_shown_as_unusable_until_it_has_a_quorum(cluster, etcd, is_idle):
+    await warm(etcd)
+    last, *others = cluster
+    for member in others:
+        member.kill()
+    if not is_idle:
+        with pytest.raises(CallError):
+            await etcd.put("k", "v")
+    await asyncio.sleep(60 if is_idle else 10)
+    assert "no linearizable read" in view_of(etcd, last).last_error
+    await recover(cluster)
+    await asyncio.sleep(10)
+    assert not view_of(etcd, last).last_error
+
+
 async def test_a_write_is_not_held_for_the_budget(cluster, connect, monkeypatch):
     monkeypatch.setattr(Budget, "allows", lambda *_: False)
     member = followers(cluster)[0]
