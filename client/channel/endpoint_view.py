@@ -54,7 +54,7 @@ class EndpointView:
 
     @property
     def last_error(self) -> str:
-        """Why the endpoint currently receives no calls that need a quorum.
+        """Why the endpoint gets calls that need a quorum only as a last resort, or not at all.
 
         This is the connection failure, or the balancer's reason for not using a connected endpoint.
         Empty while the endpoint is connected and eligible.

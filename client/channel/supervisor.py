@@ -137,9 +137,8 @@ class Supervisor:
 
 def with_failed_check(status: EndpointStatus, subchannel: Subchannel) -> EndpointStatus:
     """Show a failed check like an ejection. After a loss of quorum, no member is ever ejected."""
-    state = subchannel.liveness
-    if status.eligible and state.has_failed_check:
-        return replace(status, eligible=False, reason=state.reason)
+    if status.eligible and (error := subchannel.liveness.check_error):
+        return replace(status, eligible=False, reason=error)
     return status
 
 

@@ -50,7 +50,8 @@ class Liveness:
         self.needs_quorum = False
         """Whether only a response that proves a quorum clears it."""
         self.reason = "no response"
-        self.has_failed_check = False
+        self.check_error = ""
+        """Why its latest check failed, if it did."""
         self.eject_at = inf
         self.is_reprieved = False
         self.ejected_at = inf

@@ -195,7 +195,7 @@ class Monitor[C: Connection]:
             self._responded(state, sent_at, now, has_quorum=True)
         else:
             self.suspect(state, now, now, "" if state.unfit else health.reason or "no leader")
-            state.has_failed_check = True
+            state.check_error = state.reason
         if self.searching_since < inf and not self._signal.was_prompt_since(sent_at - LATE_SECONDS):
             self._search_at = now  # this check has proved too little
         if now >= state.suspect_at:
@@ -312,6 +312,9 @@ class Monitor[C: Connection]:
                 grace = min(grace, (self.lease_deadline - now) / 4)
             state.eject_at = min(state.eject_at, now + grace)
         elif state.eject_at == inf:
+            if state.check_error and self.searching_since == inf:  # nothing waits for it
+                self._advance_routine(connection, now)
+                return inf if state.is_checking else state.round_at
             if state.is_checking:  # a routine check has found it
                 self.search(now)
             return inf

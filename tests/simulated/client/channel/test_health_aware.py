@@ -8,6 +8,7 @@ from etcd_pinwheel import CallError, NoLeader, NotSent, StaleRead, TimedOut
 from etcd_pinwheel.client.channel.checks import Checks
 from etcd_pinwheel.client.error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from etcd_pinwheel.client.liveness.budget import Budget
+from etcd_pinwheel.client.liveness.monitor import Monitor
 from tests.support.faults.kinds import KILL, SILENT_FAULTS
 from tests.support.faults.simulated import (
     PROMPT,
@@ -204,6 +205,24 @@ async def test_the_last_member_is_shown_as_unusable_until_it_has_a_quorum(cluste
     await recover(cluster)
     await asyncio.sleep(10)
     assert not view_of(etcd, last).last_error
+
+
+async def test_an_idle_client_repeats_a_check_that_failed_at_once(cluster, connect, monkeypatch):
+    def view_of_proxy():
+        (view,) = client.endpoints.values()
+        return view
+
+    proxy = cluster.grpc_balancer()
+    client = await warm(connect(proxy.endpoint))
+    checks, checked = [], Monitor.checked
+    monkeypatch.setattr(Monitor, "checked", lambda *args: (checks.append(args), checked(*args)))
+    proxy.error_status = 503
+    await asyncio.sleep(70)
+    assert "503" in view_of_proxy().last_error
+    proxy.error_status = None
+    await asyncio.sleep(48)
+    assert not view_of_proxy().last_error
+    assert len(checks) <= 3  # no more than on a healthy cluster
 
 
 async def test_a_write_is_not_held_for_the_budget(cluster, connect, monkeypatch):
