@@ -18,7 +18,7 @@ from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed
 from ..lease.renewal import LossReason
 from ..runtime.background import Background, Work
-from ..runtime.waiting import cleanup, run_until, running, shielded
+from ..runtime.waiting import Event, cleanup, run_until, running, shielded
 from .claim import hold_of
 from .lock import Leadership
 from .recipe_core import RecipeCore
@@ -34,6 +34,8 @@ class Term:
     def __init__(self, core: RecipeCore) -> None:
         self._core = core
         self._has_begun = self.is_working = False
+        self._ended = Event()
+        """Set after the function. Its hold ends sooner if the application resigns."""
         self._background: Background | None = None
 
     @shielded
@@ -82,9 +84,7 @@ class Term:
 
     def wait(self, seconds: float = math.inf) -> None:
         """Wait until the term has ended, unless it depends on the caller."""
-        hold = hold_of(self.leadership)
-        hold.wait(seconds)
-        if not hold.is_in_use and self._background:
+        if not self.is_caller and self._ended.wait(seconds) and self._background:
             self._background.stop()
 
     @property
@@ -114,8 +114,11 @@ class Term:
     @cleanup
     def end(self) -> None:
         """Resign, and wake whatever waits for the term."""
-        if self._has_begun:
-            self.leadership.__exit__(None, None, None)
+        try:
+            if self._has_begun:
+                self.leadership.__exit__(None, None, None)
+        finally:
+            self._ended.set()
 
 
 __generated__ = True  # for process/reentrancy.py

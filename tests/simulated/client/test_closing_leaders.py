@@ -222,3 +222,36 @@ async def test_canceling_close_ends_its_wait(etcd, direct):
     assert now() - began < 1 + PROMPT
     assert await direct.election(ELECTION).leader()
     await leading
+
+
+@pytest.mark.parametrize("closes_at_once", [False, True], ids=["open", "closed"])
+async def test_resigning_does_not_cut_the_cleanup_of_a_task_short(etcd, closes_at_once):
+    steps = []
+
+    async def work(leadership):
+        steps.append("start")
+        try:
+            await leadership.resign()
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(2)
+            steps.append("end")
+
+    async with etcd.election(ELECTION).run(work):
+        await asyncio.sleep(PROMPT if closes_at_once else 4)
+    assert steps == ["start", "end"] * (1 if closes_at_once else 2)
+
+
+def test_a_blocking_task_waits_for_a_function_that_has_resigned(cluster):
+    steps = []
+
+    def work(leadership):
+        steps.append("start")
+        leadership.resign()
+        cluster.sleep(8)
+        etcd.put("saved", "yes")
+        steps.append("end")
+
+    with Client(cluster.endpoints) as etcd, etcd.election(ELECTION).run(work):
+        cluster.sleep(12)
+    assert steps == ["start", "end"] * 2
