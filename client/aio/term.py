@@ -17,7 +17,7 @@ from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed
 from ..lease.renewal import LossReason
 from ..runtime.async_background import Background, Work
-from ..runtime.async_waiting import Event, cleanup, run_until, running, shielded
+from ..runtime.async_waiting import cleanup, run_until, running, shielded
 from .claim import hold_of
 from .lock import AsyncLeadership
 from .recipe_core import AsyncRecipeCore
@@ -33,14 +33,13 @@ class AsyncTerm:
     def __init__(self, core: AsyncRecipeCore) -> None:
         self._core = core
         self._has_begun = self.is_working = False
-        self._ended = Event()
-        """Set after the function. Its hold ends sooner if the application resigns."""
         self._background: Background | None = None
 
     @shielded
     async def begin(self, campaign: Callable[[], Awaitable[AsyncLeadership]]) -> None:
         """Campaign until this client is elected."""
         self.leadership, self._has_begun = await campaign(), True
+        hold_of(self.leadership).outlasts_release = True
 
     def start(self, work: Work) -> None:
         """Run the rest of the term on its own thread or task, which nothing interrupts."""
@@ -83,7 +82,9 @@ class AsyncTerm:
 
     async def wait(self, seconds: float = math.inf) -> None:
         """Wait until the term has ended, unless it depends on the caller."""
-        if not self.is_caller and await self._ended.wait(seconds) and self._background:
+        hold = hold_of(self.leadership)
+        await hold.wait(seconds)
+        if not hold.is_in_use and self._background:
             await self._background.stop()
 
     @property
@@ -113,8 +114,11 @@ class AsyncTerm:
     @cleanup
     async def end(self) -> None:
         """Resign, and wake whatever waits for the term."""
+        if not self._has_begun:
+            return
+        hold = hold_of(self.leadership)
+        hold.outlasts_release = False
         try:
-            if self._has_begun:
-                await self.leadership.__aexit__(None, None, None)
+            await self.leadership.__aexit__(None, None, None)
         finally:
-            self._ended.set()
+            hold.drop()  # if the function has resigned, nothing else does

@@ -53,6 +53,8 @@ class Hold:
         self._is_in_block = self._is_active = False
         self.is_kept = False
         """Whether closing has left the release to the holder."""
+        self.outlasts_release = False
+        """Whether the holder is a leader's function, which is waited for even if it resigns."""
         self._left_at = math.inf
         self._waiters: list[Event] = []
 
@@ -149,7 +151,7 @@ class Hold:
 
     def drop(self) -> None:
         """Record that the holder has left, without sending anything."""
-        if not self._is_active or self._core.is_forked:
+        if not self._is_active or self.outlasts_release or self._core.is_forked:
             return
         self._is_active = False
         self._core.shared.holds.discard(self)

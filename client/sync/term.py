@@ -18,7 +18,7 @@ from ...base.ordered_set import OrderedSet
 from ..errors import ClientClosed
 from ..lease.renewal import LossReason
 from ..runtime.background import Background, Work
-from ..runtime.waiting import Event, cleanup, run_until, running, shielded
+from ..runtime.waiting import cleanup, run_until, running, shielded
 from .claim import hold_of
 from .lock import Leadership
 from .recipe_core import RecipeCore
@@ -34,14 +34,13 @@ class Term:
     def __init__(self, core: RecipeCore) -> None:
         self._core = core
         self._has_begun = self.is_working = False
-        self._ended = Event()
-        """Set after the function. Its hold ends sooner if the application resigns."""
         self._background: Background | None = None
 
     @shielded
     def begin(self, campaign: Callable[[], Leadership]) -> None:
         """Campaign until this client is elected."""
         self.leadership, self._has_begun = campaign(), True
+        hold_of(self.leadership).outlasts_release = True
 
     def start(self, work: Work) -> None:
         """Run the rest of the term on its own thread or task, which nothing interrupts."""
@@ -84,7 +83,9 @@ class Term:
 
     def wait(self, seconds: float = math.inf) -> None:
         """Wait until the term has ended, unless it depends on the caller."""
-        if not self.is_caller and self._ended.wait(seconds) and self._background:
+        hold = hold_of(self.leadership)
+        hold.wait(seconds)
+        if not hold.is_in_use and self._background:
             self._background.stop()
 
     @property
@@ -114,11 +115,14 @@ class Term:
     @cleanup
     def end(self) -> None:
         """Resign, and wake whatever waits for the term."""
+        if not self._has_begun:
+            return
+        hold = hold_of(self.leadership)
+        hold.outlasts_release = False
         try:
-            if self._has_begun:
-                self.leadership.__exit__(None, None, None)
+            self.leadership.__exit__(None, None, None)
         finally:
-            self._ended.set()
+            hold.drop()  # if the function has resigned, nothing else does
 
 
 __generated__ = True  # for process/reentrancy.py

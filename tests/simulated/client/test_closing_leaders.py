@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 
-from etcd_pinwheel import Client, ClientClosed, put
+from etcd_pinwheel import ClaimLost, Client, ClientClosed, put
 from tests.support.faults.simulated import PROMPT, now, simulated
 
 pytestmark = simulated(size=1)
@@ -255,3 +255,37 @@ def test_a_blocking_task_waits_for_a_function_that_has_resigned(cluster):
     with Client(cluster.endpoints) as etcd, etcd.election(ELECTION).run(work):
         cluster.sleep(12)
     assert steps == ["start", "end"] * 2
+
+
+@each_recipe
+async def test_the_asyncio_client_waits_for_a_function_that_has_resigned(etcd, direct, recipe):
+    async def work(leadership):
+        try:
+            await leadership.resign()
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(0.5)
+            await etcd.put("saved", "yes")
+
+    leading = await lead_async(recipe, etcd, work)
+    await etcd.close()
+    assert await direct.get("saved")
+    with suppress(ClaimLost):  # from once()
+        await leading
+
+
+@each_recipe
+def test_the_blocking_client_waits_for_a_function_that_has_resigned(
+    etcd_cluster, etcd_client, recipe
+):
+    def work(leadership):
+        leadership.resign()
+        etcd_cluster.sleep(1.5)
+        etcd.put("saved", "yes")
+
+    etcd = Client()
+    leading = lead_blocking(etcd_cluster, recipe, etcd, work)
+    etcd.close()
+    assert etcd_client.get("saved")
+    with suppress(ClaimLost):  # from once()
+        leading.result()
