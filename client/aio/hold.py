@@ -124,7 +124,8 @@ class AsyncHold:
 
     def start_leaving(self) -> None:
         """Start the time that the holder may spend on its release, on whichever connection."""
-        self._left_at = min(self._left_at, monotonic())
+        if not self.outlasts_release:
+            self._left_at = min(self._left_at, monotonic())
 
     async def end(self, seconds: float = RELEASE_SECONDS) -> None:
         """Record that the holder has left, and make up for a release that closing left to it."""

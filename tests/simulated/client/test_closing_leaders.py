@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 
-from etcd_pinwheel import ClaimLost, Client, ClientClosed, put
+from etcd_pinwheel import CallError, ClaimLost, Client, ClientClosed, put
 from tests.support.faults.simulated import PROMPT, now, simulated
 
 pytestmark = simulated(size=1)
@@ -289,3 +289,19 @@ def test_the_blocking_client_waits_for_a_function_that_has_resigned(
     assert etcd_client.get("saved")
     with suppress(ClaimLost):  # from once()
         leading.result()
+
+
+def test_a_term_that_outlives_its_client_repeats_a_failed_resignation(etcd_cluster, etcd_client):
+    def work(leadership):
+        etcd_cluster[0].kill()
+        with suppress(CallError):
+            leadership.resign(timeout=0.3)
+        etcd_cluster[0].start()
+        etcd_cluster.sleep(4)
+
+    etcd = Client()
+    task = etcd.election(ELECTION).run(work).open()
+    etcd_cluster.sleep(1)
+    etcd.close()
+    task.close()
+    assert etcd_client.election(ELECTION).leader() is None
