@@ -10,7 +10,7 @@ from etcd_pinwheel import CallError, Client, LearnerCannotServe, NotSent, TimedO
 from etcd_pinwheel.client.channel.checks import health
 from etcd_pinwheel.client.channel.spare import Spare
 from etcd_pinwheel.client.liveness.budget import Budget
-from etcd_pinwheel.client.liveness.limits import PROXY_TRIES
+from etcd_pinwheel.client.liveness.limits import PROXY_TRIES, TRIAL_SECONDS
 from tests.support.faults.kinds import KILL, PARTITION, PAUSE
 from tests.support.faults.simulated import (
     PROMPT,
@@ -28,6 +28,8 @@ pytestmark = simulated
 faults = pytest.mark.parametrize("fault", [PAUSE, PARTITION], ids=str)
 STANDBY = 2.5
 """Seconds in which a client that is connected to a prompt cluster opens its standby."""
+WITHOUT_SPARE = 5
+"""The published seconds in which a quiet client that has no spare leaves a hung member."""
 
 
 @pytest.fixture
@@ -113,7 +115,7 @@ async def test_the_standby_waits_until_the_cluster_is_prompt(cluster, connect):
     await use(client, 5)
     assert front.accepted_connections == 1
     cluster.delay(cluster.app, front, 0)
-    await use(client, 25)  # repeated slow responses are remembered for 10 s
+    await use(client, 30)  # it looks again at doubling intervals, until 31 to 37 s from its start
     assert front.accepted_connections == 2
 
 
@@ -225,7 +227,7 @@ async def test_a_call_completes_on_a_new_connection(cluster, connect, member, fr
     client = await warm(connect(front.endpoint, retry="exactly_once", timeout=60))
     await inject(cluster, member, fault)
     front.backends = list(cluster)
-    async with asyncio.timeout(3):
+    async with asyncio.timeout(WITHOUT_SPARE):  # the first dial may reach the same member
         await getattr(client, call)("k")
     assert list(client.endpoints) == [f"http://{front.endpoint}"]
     assert count(cluster, "connection_replaced") == 1
@@ -315,7 +317,7 @@ async def test_trials_back_off_in_an_outage_and_close_after_it(cluster, connect,
         await asyncio.sleep(40)
         assert 6 < count(cluster, "forwarded") < 20
         cluster.heal()
-        await asyncio.sleep(3)
+        await asyncio.sleep(TRIAL_SECONDS)  # the client has no calls, so only a trial can tell
         assert sockets(cluster) == before
 
 
@@ -396,7 +398,7 @@ async def test_closing_the_client_closes_its_spare(cluster, connect, member, fro
     client = await warm(connect(front.endpoint))
     await client.watch("w").open()
     member.pause()
-    await until(lambda: count(cluster, "forwarded") > 1, WATCH_FAILOVER[PAUSE])
+    await until(lambda: count(cluster, "forwarded") > 1, WITHOUT_SPARE)
     async with asyncio.timeout(PROMPT):
         await client.close()
     await asyncio.sleep(0.01)
