@@ -214,6 +214,7 @@ class Spare:
                 spare.learn(identity=identity)
                 now = self._dispatcher.clock()
                 self._monitor.connected(spare, identity.seconds, now, is_learner=False)
+                self._monitor.check_spare(spare, now)
             else:
                 self._close()
         self._dispatcher.publish()

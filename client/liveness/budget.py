@@ -11,8 +11,8 @@ Rule 2: trials. Without savings, a client gets single RPCs at growing intervals.
 once the cluster is prompt. While it stays slow, only total silence buys one, because its slow
 responses already show what a trial would find.
 
-First attempts, due lease renewals and their failover never ask the budget. Nor does the check of
-a new connection, or a single one after a lost connection or a member's error such as "no leader".
+First attempts, due lease renewals and their failover never ask the budget. Nor does a check that
+follows a lost connection or a member's error such as "no leader", if no other is in flight.
 """
 
 from math import exp, inf

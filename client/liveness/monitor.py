@@ -106,7 +106,7 @@ class Monitor[C: Connection]:
     # Connections
 
     def connected(self, connection: C, round_trip: float, now: float, *, is_learner: bool) -> None:
-        """Start watching a connection. During a search, check it: the handshake has cost more."""
+        """Start watching a connection."""
         state = connection.liveness
         state.latency.add(round_trip, now)
         if round_trip > PROMPT_SECONDS:  # a new client may get no other sign of an overload
@@ -115,8 +115,6 @@ class Monitor[C: Connection]:
         if is_learner:
             self._record_finding(state, Health(serving=True, learner=True), now)
             state.check_at = now + PATIENCE_SECONDS
-        elif self.searching_since < inf:
-            self._check(connection, now)
         self.review_at = -inf
 
     def lost(self, now: float) -> None:
@@ -344,6 +342,11 @@ class Monitor[C: Connection]:
             if is_probe or (is_unused and (is_host or state.rounds % 2 == 0)):
                 self._check(connection, now, is_probe=is_probe)
         return state.suspect_at if state.is_checking else state.round_at
+
+    def check_spare(self, connection: C, now: float) -> None:
+        """Check a connection that was opened for the search in progress, if there is one."""
+        if self.searching_since < inf:
+            self._check(connection, now)
 
     def _advance_search(self, now: float) -> None:
         """Check one more connection, if that is due."""

@@ -287,19 +287,6 @@ def test_only_a_lost_connection_holds_writes_if_the_budget_allows_no_check(is_ki
     assert client.holds_write() is is_killed
 
 
-def test_writes_wait_for_the_check_of_the_first_connection_after_an_outage(monkeypatch):
-    client = busy()
-    monkeypatch.setattr(Budget, "allows", lambda *_: False)
-    for url in list(client.members):
-        client.disconnect(url)
-    client.monitor.search(client.now)
-    client.run(5)
-    client.connect(A)
-    assert client.holds_write()
-    client.run(0.1)
-    assert not client.holds_write()
-
-
 @pytest.mark.parametrize("failure", [Failure.UNAVAILABLE, Failure.BROKEN], ids=["member", "proxy"])
 def test_a_members_error_pays_for_a_check_but_a_proxys_does_not(failure, monkeypatch):
     client = busy()
