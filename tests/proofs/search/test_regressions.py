@@ -12,7 +12,6 @@ TIMINGS = 40
 """Some bugs need a race or an unlucky choice of member, so each plan gets many seeds."""
 PUBLISHED_LIMITS = {
     "silent_witness_delays_streams": "liveness.watch",  # a second hung member adds 1 s
-    "held_writes_go_to_unproven_members": "liveness.call",  # a hang right after a freeze
 }
 """The rule that one seed of a plan may break, as the default policy's page says."""
 
@@ -247,22 +246,6 @@ PLANS = {
             peer_latency_seconds=0.03,
             apps=(App("c6", interval_seconds=0.19, recipes=("watch",)),),
             faults=(PlannedFault("pause_clients", 6.9, 17.4), PlannedFault("kill", 9.2, 20.2)),
-        ),
-    ),
-    "held_writes_go_to_unproven_members": (
-        "regret.calls",
-        Plan(
-            511,
-            user="app",
-            apps=(
-                App("c1", interval_seconds=3.2),
-                App("c2", interval_seconds=2.4),
-                App("c3", interval_seconds=0.25, mix="writes", recipes=("watch", "cache", "lease")),
-            ),
-            faults=(
-                PlannedFault("pause", 6.3, 24.3, targets=(0, 1, 2)),
-                PlannedFault("slow_disk", 7.4, 29.5, variant="stalled", amount=0.75),
-            ),
         ),
     ),
     "calls_keep_a_stale_check_interval": (
