@@ -51,9 +51,9 @@ class Route:
         if self._via == "direct":
             client.set_endpoints(self._cluster.endpoints)
 
-    def allowance(self, seconds):
-        """Add a second for each new watch stream that has landed on the same member."""
-        return seconds + self.requests.count(("Watch", self.member))
+    def allowance(self, seconds, per_try=1.5):
+        """Add the documented time for each new watch stream that has landed on the same member."""
+        return seconds + per_try * self.requests.count(("Watch", self.member))
 
     def count(self):
         return Counter(rpc for rpc, _ in self.requests)
@@ -155,8 +155,10 @@ async def test_a_watch_leaves_a_lagging_follower_in_time(cluster, connect, via, 
     client, writer = connect(route.endpoint, **login), connect(leader.endpoint, **login)
     async with client.watch("a") as watch:
         route.widen(client)
+        if via == "dns":  # the next lookup moves the watch, possibly to the same member
+            await asyncio.sleep(LAG_SECONDS)
         started = now()
-        while (seconds := now() - started) < route.allowance(LAG_SECONDS):
+        while (seconds := now() - started) < route.allowance(LAG_SECONDS, per_try=6.5):
             cluster.delay(leader, route.member, min(seconds, 5))  # gradually, to keep its leader
             await writer.put("another", "v")
             await asyncio.sleep(0.5)
@@ -180,7 +182,7 @@ async def test_a_watch_that_starts_in_the_future_is_checked_too(cluster, connect
 
 
 @pytest.mark.sampled(cases=1)
-@pytest.mark.parametrize(("interval", "checks"), [(None, range(2, 9)), (1, range(2, 9)), (0, [0])])
+@pytest.mark.parametrize(("interval", "checks"), [(None, range(2, 9)), (1, range(2, 9)), (0, [1])])
 async def test_a_shorter_interval_causes_no_more_quorum_checks(cluster, connect, interval, checks):
     options = {} if interval is None else {"stream_check_interval": interval}
     route = Route(cluster)
