@@ -86,7 +86,7 @@ class DnsName:
         self._has_dialed = False
         """Whether a connection attempt has begun since the latest lookup started."""
         self._is_suspect = False
-        """Whether a member has been silent since then."""
+        """Whether a member has been silent or failed since then."""
         self._is_resolving = False
         """Whether a lookup is in flight. There is at most one, because it holds a thread."""
         self._looked_up_at = -inf
@@ -108,7 +108,7 @@ class DnsName:
         return self.members.get(subchannel.url, ())
 
     def suspect(self) -> None:
-        """Look the name up soon, because a silent member may have been replaced."""
+        """Look the name up soon, because a silent or failing member may have been replaced."""
         self._has_dialed = self._is_suspect = True
 
     # Lookups
