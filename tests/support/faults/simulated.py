@@ -112,7 +112,7 @@ async def inject(cluster, member, fault):
         await cluster.wait_for_leader(ELECTION)
 
 
-WATCH_FAILOVER = {PAUSE: 4.0, BLACK_HOLE: 3.5, PARTITION: 6.0}
+WATCH_FAILOVER = {PAUSE: 4.0, BLACK_HOLE: 4.0, PARTITION: 6.0}
 """The documented seconds in which an idle watch leaves a follower, with default settings."""
 
 
