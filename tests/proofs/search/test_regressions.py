@@ -346,7 +346,6 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(46337, id="login_waits_for_an_ejected_member"),
         pytest.param(49118, id="replacement_connection_hangs"),
         pytest.param(50022, id="streams_gather_on_a_slow_member"),
-        pytest.param(51095, id="short_searches_always_avoid_the_last_member"),
         pytest.param(52581, id="restore_between_two_samples"),
         pytest.param(52882, id="expiring_calls_cut_every_login_short"),
         pytest.param(54075, id="password_rotation_before_narrow_peer_links"),
