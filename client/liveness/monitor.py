@@ -202,8 +202,9 @@ class Monitor[C: Connection]:
             longest = PATIENCE_SECONDS if self._budget.is_busy else self._settings.interval_seconds
             state.check_at = now + min(max(now - state.since, PROMPT_SECONDS), longest)
             # A leaderless member kept it waiting. In a gap, every write would poll that member.
-            if now - sent_at >= PATIENCE_SECONDS and not self._is_overtaken(state):
-                state.check_at, self._has_free_check = now, True
+            # Even an ejected one may be the first to regain a quorum.
+            if now - sent_at >= PATIENCE_SECONDS and self.searching_since < inf:
+                state.check_at, self._search_at, self._has_free_check = now, now, True
 
     def _record_finding(self, state: Liveness, health: Health, now: float) -> None:
         if not health.answered:
@@ -360,7 +361,9 @@ class Monitor[C: Connection]:
             if not (each.liveness.is_checking or each.liveness.unfit)
             and not (each.liveness.suspect_at <= now < each.liveness.check_at)
         ]
-        is_free = self._has_free_check and not any(e.liveness.is_checking for e in watched)
+        # The check of an ejected connection holds no write
+        is_held = any(e.liveness.is_checking and not e.liveness.is_ejected for e in watched)
+        is_free = self._has_free_check and not is_held
         self._has_free_check = False
         if idle and (is_free or now < self.lease_deadline < inf or self._budget.allows(now)):
             self._random.shuffle(idle)
