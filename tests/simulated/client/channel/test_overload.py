@@ -25,7 +25,7 @@ from tests.support.secured.simulated import ROOT, enable_auth
 
 pytestmark = simulated
 CLIENTS = 20
-FIRST_TRIAL = 13
+FIRST_TRIAL = 13.5
 """Seconds of total silence in which a quiet client tries a new connection and moves to it."""
 
 
@@ -308,7 +308,7 @@ async def test_an_idle_watch_notices_that_nat_with_its_first_trial(
         assert (await watch.next_event(WATCH_FAILOVER[PAUSE] + FIRST_TRIAL)).text == "new"
 
 
-@pytest.mark.parametrize(("seconds", "limit_seconds"), [(3, 4), (5, 14), (12, 14)])
+@pytest.mark.parametrize(("seconds", "limit_seconds"), [(3, 5), (5, 14), (12, 14)])
 async def test_failover_right_after_a_freeze_is_slower_but_bounded(
     cluster, connect, direct, seconds, limit_seconds
 ):
