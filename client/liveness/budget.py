@@ -12,7 +12,8 @@ once the cluster is prompt. While it stays slow, only total silence buys one, be
 responses already show what a trial would find.
 
 First attempts, due lease renewals and their failover never ask the budget. Nor does a check that
-follows a lost connection or a member's error such as "no leader", if no other is in flight.
+follows a lost connection, a member's error such as "no leader", or a check that was slow to fail,
+unless another check is holding the writes.
 """
 
 from math import exp, inf
