@@ -286,9 +286,9 @@ class Channel:
         """Report to the balancer that the error handler wants a failover."""
         if not self.has_endpoint(subchannel.url):
             return
-        if self._supervisor:
+        if self._monitor:
             with self.dispatcher.lock:
-                self._supervisor.failed(subchannel, failure, self._clock())
+                self._monitor.failed(subchannel.liveness, failure, self._clock())
         self.handle(api.FailedOver(subchannel.url, failure))
 
     def count_ready(self, besides: Sequence[Subchannel]) -> int:

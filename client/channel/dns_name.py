@@ -107,9 +107,13 @@ class DnsName:
         self._has_dialed = True
         return self.members.get(subchannel.url, ())
 
-    def suspect(self) -> None:
-        """Look the name up soon, because a silent or failing member may have been replaced."""
-        self._has_dialed = self._is_suspect = True
+    def suspect(self, *, is_urgent: bool = False) -> None:
+        """Look the name up sooner, because a silent or failing member may have been replaced.
+
+        An urgent report counts as a connection attempt, which allows the shortest interval.
+        """
+        self._is_suspect = True
+        self._has_dialed |= is_urgent
 
     # Lookups
 

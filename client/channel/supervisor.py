@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from math import inf
 
-from ...balancers.api import CheckMembers, EndpointStatus, Failure, Health
+from ...balancers.api import CheckMembers, EndpointStatus, Health
 from ...base import environment
 from ..liveness.budget import Budget
 from ..liveness.limits import CHECK_SECONDS
@@ -60,23 +60,19 @@ class Supervisor:
             return
         self.monitor.suspect(subchannel.liveness, now, now)
         self.monitor.search(now, now + seconds_left)
-        self._suspect_name(subchannel)
+        if name := self._pool.resolver.names.get(subchannel.endpoint.url):
+            name.suspect(is_urgent=True)
         if subchannel.liveness.is_ejected and not self.monitor.is_in_doubt:
             self._dispatcher.defer(self._pool.drain, subchannel)  # it was their last resort
-
-    def failed(self, subchannel: Subchannel, failure: Failure, now: float) -> None:
-        """Record that a connection could not serve a call or a stream."""
-        self.monitor.failed(subchannel.liveness, failure, now)
-        self._suspect_name(subchannel)
-
-    def _suspect_name(self, subchannel: Subchannel) -> None:
-        if name := self._pool.resolver.names.get(subchannel.endpoint.url):
-            name.suspect()
 
     def poll(self, now: float) -> float:
         """Start the work that is due, and return when more will be."""
         due_at = min(self.monitor.poll(now), self._spare.poll(now))
+        is_searching, names = self.monitor.searching_since < inf, self._pool.resolver.names
         for each in self.usable():
+            name = names.get(each.endpoint.url)
+            if name and is_searching and now >= each.liveness.suspect_at:
+                name.suspect()
             if each.record.ejection and not each.liveness.is_ejected:
                 each.record.ejection, self._change = None, f"{each.url} responds"
         return due_at

@@ -8,6 +8,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from etcd_pinwheel import (
+    CallError,
     ConnectivityState,
     Endpoint,
     Interceptor,
@@ -17,7 +18,8 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.balancers import HealthAware
 from etcd_pinwheel.client.balancing import BUILT_IN
-from tests.support.faults.kinds import SILENT_FAULTS
+from etcd_pinwheel.client.channel.dns_name import DEGRADED_REFRESH_SECONDS
+from tests.support.faults.kinds import PARTITION, PAUSE, SILENT_FAULTS
 from tests.support.faults.simulated import (
     PROMPT,
     WATCH_FAILOVER,
@@ -216,6 +218,21 @@ async def test_a_watch_follows_the_only_record_away_from_a_hung_member(cluster, 
         await direct.put("k", "after")
         # A late heartbeat causes the lookup, and a trial then reaches the new address
         assert (await watch.next_event(4.5)).text == "after"
+
+
+@pytest.mark.parametrize("fault", [PAUSE, PARTITION], ids=str)
+@pytest.mark.parametrize("added_after", [3, 17])
+async def test_held_writes_find_a_new_address(cluster, etcd, dns, fault, added_after):
+    dns.hosts = followers(cluster)[:1]
+    await warm(etcd)
+    await inject(cluster, dns.hosts[0], fault)
+    with pytest.raises(CallError):
+        await etcd.put("k", "unanswered", timeout=1)
+    write = asyncio.create_task(etcd.put("k", "held", timeout=added_after + 10))
+    await asyncio.sleep(added_after)
+    dns.hosts = list(cluster)
+    await asyncio.wait_for(write, DEGRADED_REFRESH_SECONDS + 1)
+    assert dns.lookups <= 4 + added_after / 2  # a quarter of the highest rate
 
 
 async def test_a_replaced_pod_is_found_while_the_others_work(cluster, etcd, dns):
