@@ -6,7 +6,12 @@ import pytest
 
 from etcd_pinwheel.balancers import Failure
 from etcd_pinwheel.client.liveness.budget import Budget
-from etcd_pinwheel.client.liveness.limits import CHECK_SECONDS, PROMPT_SECONDS, TRIAL_SECONDS
+from etcd_pinwheel.client.liveness.limits import (
+    CHECK_SECONDS,
+    PATIENCE_SECONDS,
+    PROMPT_SECONDS,
+    TRIAL_SECONDS,
+)
 from tests.support.balancers.routing import LOCAL_READ, MEMBERS, RANGE, READ, WRITE, A, B, C
 from tests.support.client.monitored import (
     CORRUPT,
@@ -267,6 +272,22 @@ def test_losing_a_follower_holds_writes_for_one_check(is_killed):
     assert not client.holds_write()
 
 
+@pytest.mark.parametrize("seconds", range(25, 45, 4))
+def test_an_ejected_member_that_regains_a_quorum_first_releases_writes(seconds):
+    client = hang(busy(), A)
+    client.load(B, C)
+    assert client.ejected == [A]
+    client.set(is_hung=False, has_quorum=False)
+    client.set(A, has_quorum=True, health=NO_LEADER, seconds=PATIENCE_SECONDS + 1)
+    client.doubt(B)
+    client.doubt(C)
+    client.run(seconds)
+    assert client.holds_write()
+    client.set(A, health=HEALTHY, seconds=0.001)
+    client.run(PATIENCE_SECONDS + 1)
+    assert not client.holds_write()
+
+
 def test_a_response_from_before_the_loss_does_not_release_writes():
     client = busy()
     client.send(B)
@@ -294,6 +315,17 @@ def test_a_members_error_pays_for_a_check_but_a_proxys_does_not(failure, monkeyp
     client.set(seconds=1)
     client.monitor.failed(client.members[A].liveness, failure, client.now)
     assert client.holds_write() is (failure is Failure.UNAVAILABLE)
+
+
+def test_an_ejected_members_check_does_not_replace_a_paid_one(monkeypatch):
+    client = hang(busy(), A, timeout=0.5)
+    client.load(B, C)
+    assert client.ejected == [A]
+    assert client.members[A].liveness.is_checking
+    monkeypatch.setattr(Budget, "allows", lambda *_: False)
+    client.set(has_quorum=False)
+    client.disconnect(B)
+    assert client.holds_write()
 
 
 @pytest.mark.parametrize("is_killed", [True, False], ids=["killed", "hung"])
