@@ -6,12 +6,14 @@ from collections import Counter
 import pytest
 
 from etcd_pinwheel import Client
+from etcd_pinwheel.client.channel.dns_name import HEALTHY_REFRESH_SECONDS
 from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.client.transport.http2.async_driver import Http2Stream
 from tests.support.faults.kinds import PARTITION, PAUSE
 from tests.support.faults.simulated import (
     PROMPT,
     WATCH_FAILOVER,
+    assign_role,
     followers,
     inject,
     now,
@@ -155,8 +157,13 @@ async def test_a_watch_leaves_a_lagging_follower_in_time(cluster, connect, via, 
     client, writer = connect(route.endpoint, **login), connect(leader.endpoint, **login)
     async with client.watch("a") as watch:
         route.widen(client)
-        if via == "dns":  # the next lookup moves the watch, possibly to the same member
-            await asyncio.sleep(LAG_SECONDS)
+        if via == "dns":  # the next lookup moves the watch to any member
+            await asyncio.sleep(HEALTHY_REFRESH_SECONDS + 1)
+            ((_, view),) = client.endpoints.items()
+            (route.member,) = (m for m in cluster if view.addresses[m.endpoint].streams)
+            await assign_role(cluster, route.member, PAUSE)
+            leader = cluster.leader()
+            writer = connect(leader.endpoint, **login)
         started = now()
         while (seconds := now() - started) < route.allowance(LAG_SECONDS, per_try=6.5):
             cluster.delay(leader, route.member, min(seconds, 5))  # gradually, to keep its leader
