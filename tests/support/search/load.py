@@ -167,17 +167,17 @@ def recording(world):
                 connections.pop(socket, None)
 
     with (
-        _tapping(caller, "send", on_attempt),
-        _tapping(ClientCore, "close", on_close),
-        _tapping(Session, "reject_password", on_wrong_password),
-        _tapping(ClientSide, "_open", on_request),
-        _tapping(ClientSide, "_pass_on", lambda *_: note(RESPONSES)),
-        _tapping(ClientSide, "_stream", lambda *_, **__: note(RESPONSES)),
-        _tapping(StreamSocket, "_on_syn", on_syn),
-        _tapping(StreamSocket, "_on_data", lambda socket, _: served.add(socket)),
-        _tapping(StreamSocket, "send", lambda socket, _: established.add(socket)),
-        _tapping(StreamSocket, "_on_eof", on_disconnect),
-        _tapping(StreamSocket, "on_reset", on_disconnect),
+        tapping(caller, "send", on_attempt),
+        tapping(ClientCore, "close", on_close),
+        tapping(Session, "reject_password", on_wrong_password),
+        tapping(ClientSide, "_open", on_request),
+        tapping(ClientSide, "_pass_on", lambda *_: note(RESPONSES)),
+        tapping(ClientSide, "_stream", lambda *_, **__: note(RESPONSES)),
+        tapping(StreamSocket, "_on_syn", on_syn),
+        tapping(StreamSocket, "_on_data", lambda socket, _: served.add(socket)),
+        tapping(StreamSocket, "send", lambda socket, _: established.add(socket)),
+        tapping(StreamSocket, "_on_eof", on_disconnect),
+        tapping(StreamSocket, "on_reset", on_disconnect),
     ):
         yield
     for socket, seconds in connections.items():
@@ -188,7 +188,7 @@ def recording(world):
             world.record.traffic[name, LOGINS].append(seconds)
 
 
-def _tapping(owner, name, tap):
+def tapping(owner, name, tap):
     original = getattr(owner, name)
 
     def tapped(*args, **kwargs):

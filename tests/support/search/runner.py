@@ -129,15 +129,14 @@ def _recording_addresses(world):
 @contextmanager
 def _recording_cut_watches():
     """Yield the addresses of the hosts that lose a watch stream to the proxy's stream timeout."""
-    addresses, on_reset = set(), _Request.on_reset
+    addresses = set()
 
-    def record_and_reset(request):
+    def record(request):
         is_due = request._timer and request._timer.when() <= asyncio.get_running_loop().time()
         if is_due and request.path == WATCH_WATCH.path:
             addresses.add(request.client_address)
-        on_reset(request)
 
-    with mock.patch.object(_Request, "on_reset", record_and_reset):
+    with load.tapping(_Request, "on_reset", record):
         yield addresses
 
 
