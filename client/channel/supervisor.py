@@ -58,10 +58,11 @@ class Supervisor:
             subchannel = self._pool.current.get(subchannel.url, subchannel)
         if subchannel.state is not State.READY:
             return
+        if name := self._pool.resolver.names.get(subchannel.endpoint.url):
+            # A watch repeats its report twice a second, for as long as the outage lasts
+            name.suspect(is_urgent=self.monitor.searching_since == inf or seconds_left < inf)
         self.monitor.suspect(subchannel.liveness, now, now)
         self.monitor.search(now, now + seconds_left)
-        if name := self._pool.resolver.names.get(subchannel.endpoint.url):
-            name.suspect(is_urgent=True)
         if subchannel.liveness.is_ejected and not self.monitor.is_in_doubt:
             self._dispatcher.defer(self._pool.drain, subchannel)  # it was their last resort
 

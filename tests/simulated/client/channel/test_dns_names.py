@@ -220,6 +220,14 @@ async def test_a_watch_follows_the_only_record_away_from_a_hung_member(cluster, 
         assert (await watch.next_event(4.5)).text == "after"
 
 
+async def test_a_watch_on_a_hung_member_causes_few_lookups(cluster, etcd, dns):
+    dns.hosts = followers(cluster)[:1]
+    async with etcd.watch("k"):
+        dns.hosts[0].pause()
+        await asyncio.sleep(30)
+        assert dns.lookups <= 15
+
+
 @pytest.mark.parametrize("fault", [PAUSE, PARTITION], ids=str)
 @pytest.mark.parametrize("added_after", [3, 17])
 async def test_held_writes_find_a_new_address(cluster, etcd, dns, fault, added_after):
