@@ -462,7 +462,7 @@ class Channel:
                 calls=each.record.calls,
                 failures=each.record.failures,
                 streams=len(streams_on(self.pool.all_of(url))),
-                status=with_failed_check(statuses[url], each),
+                status=with_failed_check(statuses[url], each, self._clock()),
                 health=each.record.health,
                 transport=self._transport,
                 zone=each.endpoint.zone,

@@ -7,7 +7,7 @@ from math import inf
 from ...balancers.api import CheckMembers, EndpointStatus, Health
 from ...base import environment
 from ..liveness.budget import Budget
-from ..liveness.limits import CHECK_SECONDS
+from ..liveness.limits import CHECK_SECONDS, PATIENCE_SECONDS
 from ..liveness.monitor import Monitor
 from ..liveness.signal import Signal
 from ..runtime.dispatcher import Dispatcher
@@ -140,9 +140,14 @@ class Supervisor:
         self._checks.start(check, subchannel, then, health.unanswered, CHECK_SECONDS)
 
 
-def with_failed_check(status: EndpointStatus, subchannel: Subchannel) -> EndpointStatus:
+def with_failed_check(status: EndpointStatus, subchannel: Subchannel, now: float) -> EndpointStatus:
     """Show a failed check like an ejection. After a loss of quorum, no member is ever ejected."""
-    if status.eligible and (error := subchannel.liveness.check_error):
+    state = subchannel.liveness
+    error = state.check_error
+    # A leaderless member can keep a check waiting until its timeout
+    if not error and now > state.checking_since + state.limit + PATIENCE_SECONDS:
+        error = "no linearizable read: no response yet"
+    if status.eligible and error:
         return replace(status, eligible=False, reason=error)
     return status
 
@@ -155,7 +160,7 @@ def _with_ejection(status: EndpointStatus, subchannel: Subchannel, now: float) -
     return replace(
         status,
         eligible=False,
-        reason=record.ejection.reason,
+        reason=state.check_error or record.ejection.reason,
         ejected_at=record.ejection.at,
         ejected_until=now,
         probe_at=max(state.check_at, record.ejection.at) if state.is_ejected else None,

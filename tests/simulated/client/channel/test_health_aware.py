@@ -9,7 +9,7 @@ from etcd_pinwheel.client.channel.checks import Checks
 from etcd_pinwheel.client.error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from etcd_pinwheel.client.liveness.budget import Budget
 from etcd_pinwheel.client.liveness.monitor import Monitor
-from tests.support.faults.kinds import KILL, SILENT_FAULTS
+from tests.support.faults.kinds import KILL, PARTITION, SILENT_FAULTS
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,
@@ -223,6 +223,28 @@ async def test_an_idle_client_repeats_a_check_that_failed_at_once(cluster, conne
     await asyncio.sleep(48)
     assert not view_of_proxy().last_error
     assert len(checks) <= 3  # no more than on a healthy cluster
+
+
+async def test_held_writes_soon_have_a_visible_cause(cluster, etcd):
+    await warm(etcd)
+    for member in cluster:
+        member.pause()
+    for _ in range(3):
+        with pytest.raises(CallError):
+            await etcd.put("k", "v", timeout=2)
+    assert any("no linearizable read" in each.last_error for each in etcd.endpoints.values())
+    for member in cluster:
+        member.resume()
+    await asyncio.sleep(10)
+    assert not any(each.last_error for each in etcd.endpoints.values())
+
+
+async def test_an_ejected_member_shows_the_result_of_its_latest_check(cluster, etcd):
+    member = followers(cluster)[0]
+    async with Load(await warm(etcd)):
+        await inject(cluster, member, PARTITION)
+        await asyncio.sleep(30)
+        assert "no linearizable read" in view_of(etcd, member).last_error
 
 
 async def test_a_write_is_not_held_for_the_budget(cluster, connect, monkeypatch):
