@@ -7,7 +7,7 @@ from math import inf
 from ...balancers.api import CheckMembers, EndpointStatus, Health
 from ...base import environment
 from ..liveness.budget import Budget
-from ..liveness.limits import CHECK_SECONDS, PATIENCE_SECONDS
+from ..liveness.limits import CHECK_SECONDS, PATIENCE_SECONDS, TRIAL_SECONDS
 from ..liveness.monitor import Monitor
 from ..liveness.signal import Signal
 from ..runtime.dispatcher import Dispatcher
@@ -59,8 +59,8 @@ class Supervisor:
         if subchannel.state is not State.READY:
             return
         if name := self._pool.resolver.names.get(subchannel.endpoint.url):
-            # A watch repeats its report twice a second, for as long as the outage lasts
-            name.suspect(is_urgent=self.monitor.searching_since == inf or seconds_left < inf)
+            # The early trials need fresh addresses, but a watch reports all through an outage
+            name.suspect(is_urgent=now < self.monitor.searching_since + TRIAL_SECONDS)
         self.monitor.suspect(subchannel.liveness, now, now)
         self.monitor.search(now, now + seconds_left)
         if subchannel.liveness.is_ejected and not self.monitor.is_in_doubt:

@@ -220,12 +220,29 @@ async def test_a_watch_follows_the_only_record_away_from_a_hung_member(cluster, 
         assert (await watch.next_event(4.5)).text == "after"
 
 
-async def test_a_watch_on_a_hung_member_causes_few_lookups(cluster, etcd, dns):
+@pytest.mark.parametrize("replaced_after", range(1, 7))
+async def test_a_watch_follows_a_record_that_changes_later(
+    cluster, etcd, dns, direct, replaced_after
+):
+    dns.hosts = followers(cluster)[:1]
+    await warm(direct)
+    async with etcd.watch("k") as watch:
+        await asyncio.sleep(2)
+        dns.hosts[0].pause()
+        await asyncio.sleep(replaced_after)
+        dns.hosts = [cluster.leader()]
+        await direct.put("k", "after")
+        assert (await watch.next_event(6)).text == "after"
+
+
+async def test_a_watch_on_a_hung_member_soon_causes_few_lookups(cluster, etcd, dns):
     dns.hosts = followers(cluster)[:1]
     async with etcd.watch("k"):
         dns.hosts[0].pause()
+        await asyncio.sleep(15)
+        dns.lookups = 0
         await asyncio.sleep(30)
-        assert dns.lookups <= 15
+        assert dns.lookups <= 12
 
 
 @pytest.mark.parametrize("fault", [PAUSE, PARTITION], ids=str)
