@@ -143,12 +143,11 @@ class Supervisor:
 def with_failed_check(status: EndpointStatus, subchannel: Subchannel, now: float) -> EndpointStatus:
     """Show a failed check like an ejection. After a loss of quorum, no member is ever ejected."""
     state = subchannel.liveness
-    error = state.check_error
+    if state.check_error and (status.eligible or state.is_ejected):
+        return replace(status, eligible=False, reason=state.check_error)
     # A leaderless member can keep a check waiting until its timeout
-    if not error and now > state.checking_since + state.limit + PATIENCE_SECONDS:
-        error = "no linearizable read: no response yet"
-    if status.eligible and error:
-        return replace(status, eligible=False, reason=error)
+    if status.eligible and now > state.checking_since + state.limit + PATIENCE_SECONDS:
+        return replace(status, eligible=False, reason="no linearizable read: no response yet")
     return status
 
 
@@ -160,7 +159,7 @@ def _with_ejection(status: EndpointStatus, subchannel: Subchannel, now: float) -
     return replace(
         status,
         eligible=False,
-        reason=state.check_error or record.ejection.reason,
+        reason=record.ejection.reason,
         ejected_at=record.ejection.at,
         ejected_until=now,
         probe_at=max(state.check_at, record.ejection.at) if state.is_ejected else None,
